@@ -1,10 +1,10 @@
 -- Example: who has access through a subscription in Apple's App Store or Google Play, in any order of
 -- notifications.
 --
--- To install or update it, run these commands in this directory. Replace shop with the database that you
--- gave to hookonce setup (default: billing). The grants let the responder's role, hookonce, use the tables.
---   cat app_store_subscriptions.sql | sudo -u postgres psql -d shop -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, INSERT, UPDATE ON apple_periods, apple_renewals, play_changes TO hookonce;'
+-- To install or update it, run these commands in this directory. Replace billing if you gave
+-- hookonce setup another database. The grants let the responder's role, hookonce, use the tables.
+--   cat app_store_subscriptions.sql | sudo -u postgres psql -d billing -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, INSERT, UPDATE ON apple_periods, apple_renewals, play_changes TO hookonce;'
 --
 -- Use the providers apple and google-play. To check access:
 --   SELECT bool_or(has_access) FROM store_subscriptions WHERE account_token = '...'

@@ -1,10 +1,10 @@
 -- Example: orders paid by PayPal, with their refunds and chargebacks.
 --
--- To install or update it, run these commands in this directory. Replace shop with the database that you
--- gave to hookonce setup (default: billing). The grants let the responder's role, hookonce, use the tables.
---   cat paypal_orders.sql | sudo -u postgres psql -d shop -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, UPDATE ON paypal_orders TO hookonce;'
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, INSERT ON paypal_payments, paypal_refunds, paypal_order_states TO hookonce;'
+-- To install or update it, run these commands in this directory. Replace billing if you gave
+-- hookonce setup another database. The grants let the responder's role, hookonce, use the tables.
+--   cat paypal_orders.sql | sudo -u postgres psql -d billing -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, UPDATE ON paypal_orders TO hookonce;'
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, INSERT ON paypal_payments, paypal_refunds, paypal_order_states TO hookonce;'
 --
 -- The site creates the order and passes its id as custom_id of the purchase unit. total includes tax,
 -- shipping and discounts. Subscribe to the event types at the end of this file.

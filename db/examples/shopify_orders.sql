@@ -1,9 +1,9 @@
 -- Example: the newest state of each Shopify order, and a message when it is paid.
 --
--- To install or update it, run these commands in this directory. Replace shop with the database that you
--- gave to hookonce setup (default: billing). The grants let the responder's role, hookonce, use the tables.
---   cat shopify_orders.sql | sudo -u postgres psql -d shop -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, INSERT, UPDATE ON shopify_orders TO hookonce;'
+-- To install or update it, run these commands in this directory. Replace billing if you gave
+-- hookonce setup another database. The grants let the responder's role, hookonce, use the tables.
+--   cat shopify_orders.sql | sudo -u postgres psql -d billing -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, INSERT, UPDATE ON shopify_orders TO hookonce;'
 --
 -- Subscribe to orders/create, orders/updated, orders/paid and orders/cancelled.
 --

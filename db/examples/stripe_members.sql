@@ -1,11 +1,11 @@
 -- Example: access control. A customer is a member while any subscription is active, and an outbox
 -- message is written when access begins or ends.
 --
--- To install or update it, run these commands in this directory. Replace shop with the database that you
--- gave to hookonce setup (default: billing). The grants let the responder's role, hookonce, use the tables.
---   cat stripe_subscriptions.sql stripe_members.sql | sudo -u postgres psql -d shop -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, INSERT, UPDATE ON subscriptions TO hookonce;'
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, INSERT, UPDATE ON members TO hookonce;'
+-- To install or update it, run these commands in this directory. Replace billing if you gave
+-- hookonce setup another database. The grants let the responder's role, hookonce, use the tables.
+--   cat stripe_subscriptions.sql stripe_members.sql | sudo -u postgres psql -d billing -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, INSERT, UPDATE ON subscriptions TO hookonce;'
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, INSERT, UPDATE ON members TO hookonce;'
 --
 -- The first file tracks each subscription's latest state, in any event order. To check access:
 --   SELECT access FROM members WHERE customer_id = 'cus_...'

@@ -1,12 +1,12 @@
 -- Example: how much of each order was refunded, with a message per change.
 --
--- To install or update it, run these commands in this directory. Replace shop with the database that you
--- gave to hookonce setup (default: billing). The grants let the responder's role, hookonce, use the tables.
---   cat stripe_orders.sql stripe_refunds.sql stripe_order_refunds.sql | sudo -u postgres psql -d shop -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, UPDATE ON orders TO hookonce;'
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, INSERT, UPDATE ON payment_return_facts, payment_invoices TO hookonce;'
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, INSERT ON payment_returns TO hookonce;'
---   sudo -u postgres psql -d shop -c 'GRANT SELECT ON order_states TO hookonce;'
+-- To install or update it, run these commands in this directory. Replace billing if you gave
+-- hookonce setup another database. The grants let the responder's role, hookonce, use the tables.
+--   cat stripe_orders.sql stripe_refunds.sql stripe_order_refunds.sql | sudo -u postgres psql -d billing -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, UPDATE ON orders TO hookonce;'
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, INSERT, UPDATE ON payment_return_facts, payment_invoices TO hookonce;'
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, INSERT ON payment_returns TO hookonce;'
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT ON order_states TO hookonce;'
 --
 -- A refund names the payment, not the order, and may arrive before the checkout. A checkout in
 -- subscription mode names no payment, so a third event must link the two: subscribe to invoice.paid too.

@@ -1,10 +1,10 @@
 -- Example: a ledger of Stripe's refunds and disputes, with a message per entry.
 --
--- To install or update it, run these commands in this directory. Replace shop with the database that you
--- gave to hookonce setup (default: billing). The grants let the responder's role, hookonce, use the tables.
---   cat stripe_refunds.sql | sudo -u postgres psql -d shop -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, INSERT, UPDATE ON payment_return_facts, payment_invoices TO hookonce;'
---   sudo -u postgres psql -d shop -c 'GRANT SELECT, INSERT ON payment_returns TO hookonce;'
+-- To install or update it, run these commands in this directory. Replace billing if you gave
+-- hookonce setup another database. The grants let the responder's role, hookonce, use the tables.
+--   cat stripe_refunds.sql | sudo -u postgres psql -d billing -q1 -v ON_ERROR_STOP=1 -c 'SET search_path = public, hooks' -f -
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, INSERT, UPDATE ON payment_return_facts, payment_invoices TO hookonce;'
+--   sudo -u postgres psql -d billing -c 'GRANT SELECT, INSERT ON payment_returns TO hookonce;'
 --
 -- Subscribe to all of these events that your API version offers:
 --   charge.captured, charge.expired, charge.refunded, charge.refund.updated,

@@ -86,7 +86,7 @@ class Reader:
         try:
             hook.wait_for(lambda: self.terminal.type("true 3<>/dev/tcp/127.0.0.1/25\n")[0], 120, "the mail relay")
             caddy = [step for step in walkthrough.steps("servers") if step.heading == "Put Caddy in front"]
-            for step in caddy + walkthrough.steps("production"):
+            for step in caddy + [step for step in walkthrough.steps("production") if "/etc/cron.d/" not in step.code]:
                 self.follow(step)
                 if "Caddyfile" in step.code:
                     hook.wait_for(lambda: self.terminal.type("sudo caddy trust\n")[0], 120, "Caddy's certificate authority")

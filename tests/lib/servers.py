@@ -153,7 +153,7 @@ class Instance:
         program's group alone."""
         text = self.shipped("hookonce.conf.example")
         text = self.own(edit(text) if edit else text).replace("postgresql:///billing", db.url)
-        self.write("/etc/hookonce.stripe.secret", hook.SECRET + "\n", 0o640, self.group)
+        self.write("/etc/hookonce.billing.secret", hook.SECRET + "\n", 0o640, self.group)
         self.write(at, text, 0o640, self.group)
 
     def start(self):

@@ -82,7 +82,7 @@ ODD = """INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, pa
          SELECT 'a', n, 'Odd', '{}', 5, 'crm: 400', 'infinity' FROM generate_series(1, 4) AS n;
          INSERT INTO webhook_reviews (provider, endpoint, event_id, reason) VALUES ('shopify', 'shop', 'odd0', 'odd')"""
 
-ENDPOINT = "\n[endpoint {0}]\npath = /webhooks/{0}\nprovider = {1}\nsecret = file:/etc/hookonce.stripe.secret\n"
+ENDPOINT = "\n[endpoint {0}]\npath = /webhooks/{0}\nprovider = {1}\nsecret = file:/etc/hookonce.billing.secret\n"
 SECTIONS = ENDPOINT.format("shop", "shopify") + ENDPOINT.format("deploys", "github") + "[sink crm]\ntype = stdout\n"
 
 

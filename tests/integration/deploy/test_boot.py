@@ -139,7 +139,7 @@ class Boot(unittest.TestCase):
             self.host.run(guides.blocks("forwarding", "Forward to a route")[0])
             reader.section("forward-reference", first_hour.SHARED_DATABASE)
         call = "SET ROLE shop; SELECT hooks.hookonce_once('billing', 'evt_1')"
-        self.assertRegex(self.host.run('sudo -u postgres psql -v VERBOSITY=verbose shop -c BEGIN -c "%s"' % call, code=1), "HK003")
+        self.assertRegex(self.host.run('sudo -u postgres psql -v VERBOSITY=verbose billing -c BEGIN -c "%s"' % call, code=1), "HK003")
 
     def from_clone(self, directory):
         """Returns the package that the clone builds."""

@@ -115,7 +115,7 @@ class Container(unittest.TestCase):
         """The example's variables, the guide's commands and their output, and the guide's configuration file."""
         guide = (ROOT / "src/doc/container.md").read_text()
         example = dict(re.findall(r"(?m)^(\w+)='(.*)'$", (SOURCE / "env.example").read_text()))
-        instance = self.start_and_migrate(self.instance(**example))
+        instance = self.start_and_migrate(self.instance(**{**example, "HOOKONCE_SECRET": hook.SECRET}))
         commands, shown = re.search(r"(?s)```sh\n(docker compose exec .*?)```\n\n```text\n(.*?)```", guide).groups()
         self.assertEqual("".join(self.succeeds(instance.exec(*line.split()[4:])) for line in commands.splitlines()), shown)
         self.stop(instance)

@@ -57,7 +57,7 @@ class ExamplesAfterSetup(hook.Case):
         """Only the way to the database differs from the header."""
         with open(os.path.join(DIRECTORY, file)) as f:
             commands = re.findall(r"(?m)^--   (.*\bpsql .*)", f.read().partition("\n\n")[0])
-        script = "\n".join(commands).replace("sudo -u postgres psql -d shop", "psql -X -d '%s'" % self.url(self.shop))
+        script = "\n".join(commands).replace("sudo -u postgres psql -d billing", "psql -X -d '%s'" % self.url(self.shop))
         run = subprocess.run(["sh", "-e"], input=script, cwd=DIRECTORY, capture_output=True, text=True, timeout=hook.PATIENCE)
         self.assertEqual(run.returncode, 0, run)
 

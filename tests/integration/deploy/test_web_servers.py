@@ -30,17 +30,17 @@ OTHER = """
 [endpoint short]
 path = /stripe
 provider = stripe
-secret = file:/etc/hookonce.stripe.secret
+secret = file:/etc/hookonce.billing.secret
 
 [endpoint other]
 path = /webhooks/stripe/other
 provider = stripe
-secret = file:/etc/hookonce.stripe.secret
+secret = file:/etc/hookonce.billing.secret
 
 [endpoint push]
 path = /webhooks/github
 provider = github
-secret = file:/etc/hookonce.stripe.secret
+secret = file:/etc/hookonce.billing.secret
 
 [endpoint teams]
 path = /webhooks/teams
@@ -49,7 +49,7 @@ header = Authorization
 separator = blank
 id = digest
 type = is:teams
-secret = file:/etc/hookonce.stripe.secret
+secret = file:/etc/hookonce.billing.secret
 reply = empty
 wants_401 = on
 """

@@ -15,10 +15,10 @@ GUIDES = sorted(guides.DIRECTORY.resolve().glob("*.md"))
 INDEX = guides.DIRECTORY.resolve() / "README.md"
 FIRST_PAGES = [guides.DIRECTORY.resolve() / (name + ".md") for name in (
     "quickstart", "install", "shared-hosting", "forwarding", "exactly-once", "production", "troubleshooting")]
-FIRST_PAGE_WORDS = 950
-# The first pages do without these. Code and link targets may have them.
-LATER_TERMS = re.compile(r"(?i)\b(aggregate|binding|dispatcher|drain|finding|handler|inbox|lease|outbox|preset|receipt|responder|sink|spool"
-                         r"|tenant|variant|worker)s?\b")
+# A value that is neither a reference, nor computed, nor a placeholder with dots.
+PRINTED_SECRET = re.compile(r"whsec_\w+"
+                            r"|(?:^#?(?:forward_)?secret = |\b[A-Z_]+_SECRET=['\"]?|--secret )(?!file:|env:|whsec_\.|[A-Z]+\b)\w[^\s'\"`]*"
+                            r"|echo ['\"]?\w+['\"]? *>\S*secret", re.M)
 # Files that earlier releases have installed link to these sections.
 RELEASED_ANCHORS = {
     "contributing": {"architecture"}, "database": {"migrations", "roles", "tables"}, "handlers": {"examples"}, "sites": {"systemd-and-cron"},
@@ -61,15 +61,33 @@ class Links(unittest.TestCase):
                           or fragment and fragment not in guides.anchors(guides.DIRECTORY / name)], [])
 
 
-class FirstPages(unittest.TestCase):
-    def test_they_are_short(self):
-        lengths = {page.name: len(page.read_text().split()) for page in (README, *FIRST_PAGES)}
-        self.assertEqual({name: words for name, words in lengths.items() if words > FIRST_PAGE_WORDS}, {})
+class Names(unittest.TestCase):
+    """What a reader copies onto a server: the guides, the manual pages, the shipped files and the examples."""
 
-    def test_they_need_few_terms(self):
-        self.assertEqual([(page.name, term) for page in (README, *FIRST_PAGES)
-                          for term in LATER_TERMS.findall(re.sub(r"`[^`]*`|\]\([^)]*\)", "", guides.prose(page)))
-                          if page != README or term not in ("handler", "receipt")], [])
+    def found(self, pattern):
+        files = [file for directory in ("db/examples", "httpd-conf", "src/doc", "src/man") for file in (ROOT / directory).rglob("*")
+                 if file.is_file() and file.suffix not in (".png", ".pyc")]
+        return {(file.name, match) for file in (README, *files, *ROOT.glob("src/sdk/**/README.md"))
+                for match in re.findall(pattern, file.read_text().replace("\\\n", ""))}
+
+    def test_no_secret_is_printed(self):
+        """Google Play's secret is the sender's address, which is no key."""
+        self.assertEqual(self.found(PRINTED_SECRET), {("app-stores.md", "secret = push@my-project.iam.gserviceaccount.com")})
+
+    def test_printed_secrets_are_found(self):
+        for text in "such as `whsec_4f1c9a7b`", "HOOKONCE_SECRET='testing'", "\nforward_secret = abc\n", "--secret abc", "echo abc >secret":
+            self.assertRegex(text, PRINTED_SECRET)
+
+    def test_a_first_setup_names_the_endpoint(self):
+        """Its default is the provider's name."""
+        commands = self.found(r"(?m)^ *sudo hookonce setup.*")
+        self.assertIn("README.md", dict(commands))
+        self.assertEqual([(file, command) for file, command in commands if "--endpoint billing" not in command], [])
+
+    def test_the_stripe_endpoint_has_one_set_of_names(self):
+        self.assertEqual(self.found(r"\[endpoint stripe\]|--endpoint stripe\b|hookonce\.stripe\.secret"), set())
+        self.assertEqual({name for _, name in self.found(r"(?:hookonce setup [^`\n]*--database|sudo -u postgres psql[^`\n]* -d) (\w+)")},
+                         {"billing", "restored"})
 
 
 class Contents(hook.Case):

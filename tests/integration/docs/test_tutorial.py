@@ -46,13 +46,13 @@ class Steps(hook.Case):
         self.open_terminal(HOOKONCE_CONF=conf)
         setup, sql, send = under("Use a handler instead", "handlers")
         options = "--config %s --user www-data --server none --database '%s'" % (conf, self.db.url.replace("user=postgres", ""))
-        self.follow(setup._replace(code=setup.code[setup.code.index("echo"):]), ("--database shop --schema hooks", options), (" --start", ""))
+        self.follow(setup._replace(code=setup.code[setup.code.index("echo"):]), ("--database billing --schema hooks", options), (" --start", ""))
         self.addCleanup(self.db.sql, 'DROP OWNED BY "www-data"; DROP ROLE "www-data"')
         server.start()
         self.follow(walkthrough.Step("checks", "sh", "hookonce doctor\nhookonce selftest %s\n" % url))
-        self.follow(sql, ("-q shop", "-qX -v ON_ERROR_STOP=1 '%s'" % self.db.url), ("hooks.", ""),
+        self.follow(sql, ("-q billing", "-qX -v ON_ERROR_STOP=1 '%s'" % self.db.url), ("hooks.", ""),
                     ("TO shop", 'TO "www-data"'), ("TO hookonce", 'TO "www-data"'))
-        self.follow(send, ("-At shop", "-XAt '%s'" % self.db.url), ("trigger", "trigger --url " + url))
+        self.follow(send, ("-At billing", "-XAt '%s'" % self.db.url), ("trigger", "trigger --url " + url))
 
     @hook.slow
     def test_shop(self):

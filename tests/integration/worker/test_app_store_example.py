@@ -99,7 +99,7 @@ class AppStoreExample(app_stores.Case):
         self.grant(role)
         self.db.sql("ALTER DATABASE %s SET synchronous_commit = off" % self.db.name)  # thousands of deliveries, and no crash
         with open(EXAMPLE) as f:
-            self.commands = [line.replace("TO hookonce", "TO " + role).replace("sudo -u postgres psql -d shop", "psql -Xq -d " + shlex.quote(self.db.url))
+            self.commands = [line.replace("TO hookonce", "TO " + role).replace("sudo -u postgres psql -d billing", "psql -Xq -d " + shlex.quote(self.db.url))
                              for line in re.findall("^--   (.* psql .*)", f.read(), re.M)]
         self.install()
         sections = self.apple(app_stores.APPLE_CLAIMS + "claim = environment Sandbox\n") + presets.section("google-play")
