@@ -123,7 +123,7 @@ class Dashboard(Shop, dashboard_case.Program):
 @hook.slow
 class Guide(Shop):
     def run_block(self, guide, heading, user):
-        commands = guides.blocks(guide, heading)[0].replace("app=shop", "app=" + self.app).replace("-d shop", '-d "$URL"')
+        commands = guides.blocks(guide, heading)[0].replace("app=shop", "app=" + self.app).replace("-d billing", '-d "$URL"')
         commands = commands.replace("sudo -u postgres ", "").replace("/usr/local/share/doc/hookonce", hook.ROOT)
         with tempfile.TemporaryDirectory() as directory:
             subprocess.run(["sh", "-ec", commands], cwd=directory, check=True,

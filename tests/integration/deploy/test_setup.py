@@ -311,7 +311,9 @@ class Setup(hook.Case):
             f.seek(0)
             f.write(text)
         before, self.env["SECRET"] = self.files(), "whsec_another"
-        for args in (("--provider", "github", "--endpoint", "second"), ("--path", "/webhooks/github"), (), ("--forward", "http://127.0.0.1:1/")):
+        self.assertIn("is named coding. To change it, write --endpoint coding",
+                      self.setup("--secret", "env:SECRET", "--provider", "github", "--endpoint", "second", code=2))
+        for args in (("--path", "/webhooks/github"), (), ("--forward", "http://127.0.0.1:1/")):
             self.assertIn("endpoint coding: choose", self.setup("--secret", "env:SECRET", *args, code=2))
         self.assertEqual(self.files(), before)
 

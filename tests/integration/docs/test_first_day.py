@@ -165,7 +165,7 @@ class FirstDay(unittest.TestCase):
         confirmed, = quoted("exactly-once", "Roll out safely", r".*Hookonce-Applied|.* confirmed .*")
         hook.wait_for(lambda: confirmed in self.host.run("sudo hookonce show evt_live"), 120, "the confirmation")
         self.type("sqlite3 shop.sqlite 'SELECT * FROM orders' | grep -e live -e rehearsal", "cs_evt_live|4200\n")
-        self.assertEqual(self.query("SELECT session_id FROM orders WHERE session_id ~ 'live|rehearsal'"), ["cs_evt_live"])
+        self.assertEqual(self.query("SELECT session_id FROM checkouts WHERE session_id ~ 'live|rehearsal'"), ["cs_evt_live"])
         self.assertEqual(self.query("SELECT count(*) FROM hookonce_receipts WHERE event_id = 'evt_rehearsal'"), ["0"])
 
     def test_the_installation_guide_continues_the_readme(self):

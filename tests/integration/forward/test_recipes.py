@@ -56,7 +56,7 @@ class Recipes(Forward):
     def test_local_development(self):
         commands = guides.blocks("forwarding", "Develop locally")[0].replace("sudo ", "")
         self.configure(STRIPE)
-        self.deliver(example_apps.checkout("1"), "ignored")
+        self.deliver(example_apps.checkout("5"), "ignored")
         self.shell(commands.replace(example_apps.GUIDE_URL, self.app.url) * 2)
         self.assertEqual([json.loads(request.body)["type"] for request in self.app.requests], ["checkout.session.completed"] * 4)
 
