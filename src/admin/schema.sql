@@ -72,13 +72,13 @@ SELECT string_agg(quote_ident(n.nspname), ', ' ORDER BY n.nspname),
 -- name: schema_missing
 -- with: session
 -- Returns the first schema of the search_path if it does not exist: the tables would be created in
--- another schema, or nowhere.
+-- another schema, or nowhere. $user need not exist, nor Supabase's spelling of it with a backslash.
 SELECT CASE name WHEN '$user' THEN quote_ident(current_user) ELSE first END,
        current_setting('search_path')
   FROM (SELECT btrim(first) AS first, btrim(first, ' "') AS name
           FROM split_part(current_setting('search_path'), ',', 1) AS first) AS path
  WHERE $schema IS NULL AND to_regclass('webhook_inbox') IS NULL
-   AND (current_schema() IS NULL OR name <> '$user' AND to_regnamespace(first) IS NULL)
+   AND (current_schema() IS NULL OR name NOT IN ('$user', chr(92) || '$user') AND to_regnamespace(first) IS NULL)
 
 -- name: schema_collisions
 -- with: session
