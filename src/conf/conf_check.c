@@ -109,6 +109,20 @@ static void note_unsigned_body(struct conf_reader *r, const struct conf_endpoint
                   "API before acting on them");
 }
 
+/* A provider's formula that has the secret is usually a plain hash. This is not an error, because a
+ * few providers do put the secret into the text of an HMAC. */
+static void note_plain_hash(struct conf_reader *r, const struct conf_endpoint *e)
+{
+    if (!e->own.jwt.on && e->own.algorithm == ALGORITHM_HMAC &&
+        scheme_signs(&e->own, SCHEME_SECRET_PART))
+        conf_note(
+            r, line_of(e, "signed"),
+            "signed has " SCHEME_SECRET_PART
+            ", but the signature is still an HMAC: a plain hash of fields and "
+            "the secret is not supported, and would reject every delivery. For such a provider, remove the signature's keys and end "
+            "path with /" SCHEME_SECRET_PART);
+}
+
 static const char *first_header(const struct scheme_place *rules)
 {
     for (int i = 0; i < SCHEME_PLACES && rules[i].where != NULL; i++) {
@@ -184,6 +198,7 @@ static void check_custom_scheme(struct conf_reader *r, struct conf_endpoint *e)
     check_challenge(r, e);
     check_each(r, e);
     note_unsigned_body(r, e);
+    note_plain_hash(r, e);
     own->id_header = scheme_signs(own, "{id}") ? signed_id_header(e) : NULL;
     own->tolerance = timed || own->jwt.on ? TOLERANCE_DEFAULT : 0;
     if (scheme_time_element(own) != NULL && own->separator == '\0')

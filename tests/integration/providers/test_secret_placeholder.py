@@ -1,0 +1,26 @@
+"""{secret} in a configuration is substituted, or refused. It is never sent or compared as it stands."""
+from scheme_case import Shape, mac
+
+SECRET = "s3cret-Token_1"
+ENDPOINT = "[endpoint t]\npath = /t\nprovider = hmac\nsecret = %s\nheader = X-Sign\nid = body:id\ntype = is:update\n" % SECRET
+
+
+class SecretPlaceholder(Shape):
+    def test_it_is_refused_where_it_is_not_substituted(self):
+        for lines in ("prefix = {secret}:", "signed = {url}{body}\nurl = https://shop.test/t/{secret}", "reply = OK {secret}", "type = is:{secret}",
+                      'challenge = body:c\nchallenge_answer = {"token":"{secret}"}', "verify_token = {secret}", "forward = http://127.0.0.1:1/{secret}",
+                      "forward = http://127.0.0.1:1/\nheader = Authorization: Bearer {secret}", "[sink s]\ntype = exec\ncommand = deploy --token={secret}",
+                      "[sink s]\ntype = http\nurl = http://127.0.0.1:1/\nsecret = {secret}", "[alerts]\nwebhook = https://chat.test/{secret}"):
+            with self.subTest(lines):
+                self.assertRegex(self.refused(ENDPOINT + lines + "\n"), "has {secret}, which is not substituted in this key: write .* file:PATH")
+
+    def test_a_command_keeps_its_own_syntax(self):
+        self.configure(ENDPOINT + "[sink s]\ntype = exec\ncommand = sh -c \"jq '{secret}'; echo ${secret}\"\n")
+        run = self.operator("config")
+        self.assertEqual(run.returncode, 0, run.stderr)
+
+    def test_in_signed_it_is_part_of_an_hmac(self):
+        """config warns that this is no plain hash."""
+        responder, body = self.start(ENDPOINT + "signed = {secret}{body}\n"), b'{"id": "1"}'
+        self.assertRegex(self.operator("config").stdout, "# line 9: signed has {secret}.* plain hash .* not supported.* end path with /{secret}")
+        self.assertAnswer(self.send(responder, "/t", body, {"HTTP_X_SIGN": mac(SECRET, SECRET.encode() + body).hex()}), 200, "ignored")
