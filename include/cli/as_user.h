@@ -10,7 +10,7 @@ void as_user_init(char **argv);
 void as_user_config(const char *path);
 
 /* Starts the program again as the owner of the configuration file, or, when root owns the file, as
- * the user with the name of the file's group. Call when the database does not know the role root.
+ * the user with the name of the file's group. Call when root cannot connect to the database.
  * Returns when there is no such user, or when the program does not run as root. */
 void as_user_again(void);
 

@@ -15,6 +15,9 @@ bool user_of_file(const char *path, char name[USER_NAME_MAX]) MUST_CHECK;
 /* Switches to the user permanently, with groups and home directory. Returns false if the user is
  * unknown, or without the privilege. */
 bool user_become(const char *name) MUST_CHECK;
+/* Returns the home directory that the password database gives for the user of this process,
+ * whatever HOME says; NULL if there is none. The text lasts until the process switches users. */
+const char *user_home(void);
 /* Names the user of this process; "uid 1001" for a user without a name. */
 const char *user_name(char name[USER_NAME_MAX]);
 

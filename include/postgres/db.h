@@ -66,6 +66,10 @@ struct db_limits {
  * nothing of a password. Loads libpq; returns true when libpq is missing. */
 bool db_readable(const char *conninfo, char why[DB_WHY_MAX]) MUST_CHECK;
 
+/* Returns whether a connection string has a part that is accepted, but is probably a mistake; if
+ * so, warning says which. Does not load libpq. */
+bool db_string_warning(const char *conninfo, char warning[DB_WHY_MAX]) MUST_CHECK;
+
 /* Keeps a copy of the connection string, and does not connect. Returns NULL without memory. */
 struct db *db_new(const char *conninfo) MUST_CHECK;
 /* Sets the sessions' name in pg_stat_activity, "hookonce" by default. name must be a literal. */
@@ -181,6 +185,11 @@ enum status db_count(struct db *db, const char *sql, const struct db_params *par
 /* Runs any number of statements by the simple protocol and discards the results. Sets no limits,
  * role or search_path, and skips the schema gate: call db_begin first. */
 enum status db_script(struct db *db, const char *sql) MUST_CHECK;
+
+/* Returns why the last connection could not use a file that its settings name; NULL if it could. */
+const char *db_file_problem(const struct db *db);
+/* In db_error: the connection failed for its host name, its certificates or a file. */
+#define DB_SQLSTATE_SETTINGS "08001"
 
 /* Returns whether the last db_ready ended with ST_DB_DENIED: hosts ban clients that keep trying. */
 bool db_denied(const struct db *db);

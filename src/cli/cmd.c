@@ -207,6 +207,8 @@ enum status cmd_db(const struct conf *conf, const char *url, int seconds, struct
     status = db_ready(*out);
     if (status == ST_OK)
         return ST_OK;
+    if (url == NULL && strncmp(db_error(*out), DB_SQLSTATE_SETTINGS " ", 6) == 0)
+        as_user_again(); /* the connection's files may be in that user's home directory */
     (void)cmd_db_fail(*out, status);
     db_free(*out);
     *out = NULL;

@@ -1,6 +1,7 @@
 #include "common/user.h"
 
 #include <grp.h>
+#include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,6 +32,19 @@ bool user_become(const char *name)
     return user != NULL && setenv("HOME", user->pw_dir, 1) == 0 &&
            initgroups(name, user->pw_gid) == 0 && setgid(user->pw_gid) == 0 &&
            setuid(user->pw_uid) == 0;
+}
+
+const char *user_home(void)
+{
+    static char home[PATH_MAX];
+    static uid_t owner;
+
+    if (home[0] == '\0' || owner != geteuid()) {
+        const struct passwd *user = getpwuid(owner = geteuid());
+
+        snprintf(home, sizeof(home), "%s", user != NULL ? user->pw_dir : "");
+    }
+    return home[0] == '/' ? home : NULL;
 }
 
 const char *user_name(char name[USER_NAME_MAX])

@@ -6,6 +6,7 @@
 #include "conf/site_file.h"
 #include "conf/tenant.h"
 #include "conf_keys.h"
+#include "postgres/db.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -141,10 +142,22 @@ static void read_text(struct conf_reader *r, struct buf *text)
                    "is unreadable or larger than 1M: check that it is the configuration file");
 }
 
+static void note_database(struct conf_reader *r)
+{
+    const struct conf *conf = r->target.conf;
+    char warning[DB_WHY_MAX], note[DB_WHY_MAX + 16];
+
+    if (r->status != ST_OK || conf->database == NULL || !db_string_warning(conf->database, warning))
+        return;
+    snprintf(note, sizeof(note), "database %s", warning);
+    conf_note(r, conf->lines[conf_key_find(CONF_GLOBAL, "database")], note);
+}
+
 /* Completes and validates the configuration after all lines are parsed. */
 static void complete_and_check(struct conf_reader *r)
 {
     conf_resolve_database(r);
+    note_database(r);
     resolve_spool(r);
     conf_check_alerts(r);
     conf_apply_presets(r);

@@ -1,33 +1,21 @@
 /* The files and environment variables that a configuration is read from. They are tracked, so that
  * a long-running process notices when it must reload the configuration. */
 #include "common/digest.h"
+#include "common/user.h"
 #include "conf_keys.h"
 
 #include <errno.h>
-#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-/* Returns the home directory from the system's user database, "" if there is none. */
-static const char *home_directory(void)
-{
-    static char home[CONF_PATH_MAX];
-    const struct passwd *user = home[0] == '\0' ? getpwuid(geteuid()) : NULL;
-
-    if (user != NULL)
-        snprintf(home, sizeof(home), "%s", user->pw_dir);
-    return home;
-}
-
 bool conf_absolute_path(const char *path, char out[CONF_PATH_MAX])
 {
-    const char *home = strncmp(path, "~/", 2) == 0 ? home_directory() : "";
+    const char *home = strncmp(path, "~/", 2) == 0 ? user_home() : NULL;
 
-    if (path[0] != '/' && home[0] != '/')
-        return false;
-    return snprintf(out, CONF_PATH_MAX, "%s%s", home, home[0] == '/' ? path + 1 : path) <
-           CONF_PATH_MAX;
+    if (home != NULL)
+        return snprintf(out, CONF_PATH_MAX, "%s%s", home, path + 1) < CONF_PATH_MAX;
+    return path[0] == '/' && snprintf(out, CONF_PATH_MAX, "%s", path) < CONF_PATH_MAX;
 }
 
 struct conf_file {

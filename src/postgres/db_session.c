@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/random.h"
+#include "db_explain.h"
 #include "db_prepared.h"
 #include "db_string.h"
 #include "db_trust.h"
@@ -186,6 +187,11 @@ const char *db_error_text(const struct db *db)
     return db->error + strspn(db->error, "- ");
 }
 
+const char *db_file_problem(const struct db *db)
+{
+    return db->file_problem[0] != '\0' ? db->file_problem : NULL;
+}
+
 bool db_denied(const struct db *db)
 {
     return db->denied;
@@ -286,28 +292,14 @@ static int64_t new_marker(void)
     return (int64_t)(random_bits() & INT64_MAX);
 }
 
-/* PgBouncer has no specific SQLSTATE for this, so its text selects the hint. The hint replaces
- * libpq's preamble, because the log cuts long values. */
-static void hint_at_options(struct db *db, const char *message)
-{
-    const char *reason = strstr(message, "unsupported startup parameter");
-    char hint[DB_ERROR_MAX];
-
-    if (reason == NULL)
-        return;
-    snprintf(hint, sizeof(hint),
-             "PgBouncer rejects options= in the connection string: remove it, and replace a "
-             "search_path with schema = NAME in the configuration: %s",
-             reason);
-    sqlstate_describe("08P01", hint, db->error, sizeof(db->error));
-}
-
 /* Keeps the reason why there is no session. Returns ST_DB_DENIED when the server was reached and
  * another try cannot help: a wrong password, no such database. */
 static enum status refused(struct db *db)
 {
     const char *role = db->pq->PQuser(db->conn);
-    char message[DB_ERROR_MAX], state[6];
+    char message[4 * DB_ERROR_MAX], state[6];
+    const struct db_refusal refusal = {message, state, db->silent ? "" : db->file_problem,
+                                       db->ca_file};
     enum status status = ST_DB_DOWN;
 
     snprintf(message, sizeof(message), "%s", db->pq->PQerrorMessage(db->conn));
@@ -316,7 +308,7 @@ static enum status refused(struct db *db)
     if (sqlstate_take(message, state))
         status = sqlstate_classify(state);
     sqlstate_describe(state[0] != '\0' ? state : NULL, message, db->error, sizeof(db->error));
-    hint_at_options(db, message);
+    db_explain(&refusal, db->error);
     return status == ST_DB_DENIED ? ST_DB_DENIED : ST_DB_DOWN;
 }
 
@@ -386,21 +378,19 @@ static PGconn *start_libpq(const struct db *db, const char *conninfo, const stru
     /* Keywords after dbname override the connection string unless they are empty; keywords before
      * dbname do not. A host's name may have several addresses: tcp_user_timeout keeps a silent
      * address from using up the time of the next. */
-    const char *const keys[] = {"tcp_user_timeout",
-                                "dbname",
-                                "host",
-                                "hostaddr",
-                                "port",
-                                "client_encoding",
-                                "fallback_application_name",
-                                "sslmode",
-                                "sslrootcert",
-                                NULL};
-    const char *const values[] = {ADDRESS_MS,         conninfo, host->host, host->hostaddr,
-                                  host->port,         "UTF8",   db->name,   trust->sslmode,
-                                  trust->sslrootcert, NULL};
+    enum { SETTINGS = 8 };
+    const char *keys[SETTINGS + DB_FILES + 1] = {
+        "tcp_user_timeout",          "dbname", "host", "hostaddr", "port", "client_encoding",
+        "fallback_application_name", "sslmode"};
+    const char *values[SETTINGS + DB_FILES + 1] = {ADDRESS_MS,     conninfo,      host->host,
+                                                   host->hostaddr, host->port,    "UTF8",
+                                                   db->name,       trust->sslmode};
 
-    return db->pq->PQconnectStartParams(keys, values, 1);
+    for (enum db_file file = 0; file < DB_FILES; file++) {
+        keys[SETTINGS + file] = db_file_keyword(file);
+        values[SETTINGS + file] = trust->files.path[file];
+    }
+    return db_files_connect(db->pq, keys, values);
 }
 
 /* Begins a connection. *given: the hosts that libpq will use. */
@@ -414,6 +404,9 @@ static void begin_connection(struct db *db, const struct db_string *string,
         db_trust_choose(db->pq, conninfo, &trust) ? start_libpq(db, conninfo, host, &trust) : NULL;
     if (db->conn == NULL)
         return;
+    memcpy(db->file_problem, trust.files.problem, strlen(trust.files.problem) + 1);
+    snprintf(db->ca_file, sizeof(db->ca_file), "%.*s", (int)sizeof(db->ca_file) - 1,
+             trust.files.path[DB_FILE_CA]);
     db->pq->PQsetErrorVerbosity(db->conn, PQERRORS_VERBOSE); /* adds the SQLSTATE to messages */
     db_hosts_given(db->pq, db->conn, given, db->path, sizeof(db->path));
     if (string->path[0] != '\0')

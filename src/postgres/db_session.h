@@ -3,6 +3,7 @@
 #ifndef HOOKONCE_DB_SESSION_H
 #define HOOKONCE_DB_SESSION_H
 
+#include "db_files.h"
 #include "db_hosts.h"
 #include "postgres/db.h"
 #include "pq.h"
@@ -77,6 +78,8 @@ struct db {
     char path[DB_PATH_MAX];     /* the search_path that the connection string gives, or "" */
     char schema[DB_SCHEMA_MAX]; /* put before the search_path; "": none */
     char error[DB_ERROR_MAX];
+    char file_problem[DB_FILE_PROBLEM_MAX];          /* see db_file_problem */
+    char ca_file[200];                               /* of the last connection, for messages */
     bool (*keep_waiting)(void *self, int waited_ms); /* see db_on_stall */
     void *waiter;
 };

@@ -1,5 +1,7 @@
 #include "db_string.h"
 
+#include "db_files.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,6 +15,9 @@ static const char unreadable[] =
     "cannot be parsed: use postgresql://USER:PASSWORD@HOST/NAME (in the "
     "password, write %40 for @, %2F for /, %3A for :, %25 for % and %20 for a "
     "space), or host=HOST dbname=NAME user=USER password='PASSWORD'";
+
+static const char second_query[] =
+    "has a second ?: join a URL's parameters with &, and give each only once";
 
 /* A substring, without a terminating NUL. */
 struct span {
@@ -321,13 +326,18 @@ static bool has_two_hosts(struct span place)
     return place.len > 0;
 }
 
+/* As in ?sslmode=require?sslmode=verify-full. libpq accepts a ? in a value, but no =. */
+static bool has_second_query(struct pair pair)
+{
+    return span_is(drop(pair.value, count_of(pair.value, "?", true)), "=");
+}
+
 /* Reads the part of a URL after ://. */
 static bool read_url(struct db_string *out, const PQconninfoOption *options, struct span url)
 {
     struct span place = {url.at, place_len(url)};
     struct span rest = drop(url, place.len + (place.len < url.len));
     const char *between = "?";
-    size_t before;
 
     if (span_is(place, ":[YOUR"))
         return reject(out, "contains a placeholder: replace [YOUR-PASSWORD] with the password");
@@ -335,11 +345,16 @@ static bool read_url(struct db_string *out, const PQconninfoOption *options, str
         return reject(out, "%s", unreadable);
     buf_format(&out->conninfo, "postgresql://%.*s", (int)place.len, place.at);
     while (rest.len > 0) {
-        before = out->conninfo.len;
-        if (!take_pair(out, options, url, next_parameter(&rest), between))
+        const struct pair pair = next_parameter(&rest);
+        const size_t before = out->conninfo.len;
+
+        if (!take_pair(out, options, url, pair, between))
             return false;
-        if (out->conninfo.len > before)
-            between = "&";
+        if (out->conninfo.len == before) /* left out: see db_string_warning */
+            continue;
+        if (has_second_query(pair))
+            return reject(out, "%s", second_query);
+        between = "&";
     }
     return true;
 }
@@ -431,6 +446,48 @@ bool db_string_read(const struct pq *pq, const char *written, struct db_string *
     if (good && db_hosts_parse(pq, out->conninfo.data, &out->hosts))
         return true;
     return out->why[0] == '\0' && reject_scheme(out, s);
+}
+
+static bool warn_of_pair(struct pair pair, bool in_url, char warning[DB_WHY_MAX])
+{
+    char name[32], value[PATH_MAX];
+
+    if (in_url && has_second_query(pair))
+        snprintf(warning, DB_WHY_MAX, "%s", second_query);
+    else if (copy_decoded(pair.name, name, sizeof(name)) &&
+             copy_decoded(pair.value, value, sizeof(value)) && db_file_is_relative(name, value))
+        snprintf(warning, DB_WHY_MAX,
+                 "has a relative path in %s, so programs that start in different directories may "
+                 "find different files: begin it with / or ~/",
+                 name);
+    explicit_bzero(value, sizeof(value));
+    return warning[0] != '\0';
+}
+
+bool db_string_warning(const char *conninfo, char warning[DB_WHY_MAX])
+{
+    struct span rest = span_unwrap((struct span){conninfo, strlen(conninfo)});
+    struct pair pair;
+    size_t scheme;
+
+    warning[0] = '\0';
+    if (span_begins(rest, "jdbc:"))
+        rest = drop(rest, strlen("jdbc:"));
+    scheme = scheme_len(rest);
+    if (scheme > 0) {
+        rest = drop(rest, scheme + strlen("://"));
+        rest = drop(rest, place_len(rest));
+        rest = drop(rest, rest.len > 0);
+    }
+    while (rest.len > 0) {
+        if (scheme > 0)
+            pair = next_parameter(&rest);
+        else if (!next_keyword(&rest, &pair))
+            break;
+        if (warn_of_pair(pair, scheme > 0, warning))
+            return true;
+    }
+    return false;
 }
 
 void db_string_release(struct db_string *s)

@@ -2,10 +2,7 @@
 
 #include "common/ca_bundle.h"
 
-#include <limits.h>
-#include <pwd.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -16,7 +13,7 @@ static PQconninfoOption *effective_options(const struct pq *pq, const char *conn
 {
     const char *const keys[] = {"dbname", "channel_binding", "user", "password", NULL};
     const char *const values[] = {conninfo, "-", "-", "-", NULL};
-    PGconn *conn = pq->PQconnectStartParams(keys, values, 1);
+    PGconn *conn = db_files_connect(pq, keys, values);
     PQconninfoOption *options = pq->PQconninfo(conn);
 
     pq->PQfinish(conn);
@@ -30,43 +27,30 @@ static bool option_is(const PQconninfoOption *options, const char *keyword, cons
     return strcmp(value != NULL ? value : "", wanted) == 0;
 }
 
-static bool has_ca_file(const char *home)
-{
-    char path[PATH_MAX];
-
-    if (home == NULL)
-        return false;
-    snprintf(path, sizeof(path), "%s/.postgresql/root.crt", home);
-    return access(path, F_OK) == 0;
-}
-
-/* Which of the two home directories libpq uses depends on its version. */
-static bool user_has_ca_file(void)
-{
-    struct passwd entry, *user = NULL;
-    char text[4096];
-
-    getpwuid_r(geteuid(), &entry, text, sizeof(text), &user);
-    return has_ca_file(getenv("HOME")) || (user != NULL && has_ca_file(user->pw_dir));
-}
-
-static bool wants_system_cas(const PQconninfoOption *options)
+static bool wants_system_cas(const PQconninfoOption *options, const char *ca_file)
 {
     if (option_is(options, "sslrootcert", "system"))
         return !option_is(options, "sslmode", "disable");
     return option_is(options, "sslmode", "verify-full") && option_is(options, "sslrootcert", "") &&
-           !user_has_ca_file();
+           access(ca_file, F_OK) != 0;
 }
 
 bool db_trust_choose(const struct pq *pq, const char *conninfo, struct db_trust *trust)
 {
     PQconninfoOption *options = effective_options(pq, conninfo);
+    char *ca_file = trust->files.path[DB_FILE_CA];
 
-    *trust = (struct db_trust){0};
     if (options == NULL)
         return false;
-    if (wants_system_cas(options))
-        *trust = (struct db_trust){.sslmode = "verify-full", .sslrootcert = ca_bundle()};
+    db_files_find(options, &trust->files);
+    trust->sslmode = NULL;
+    if (wants_system_cas(options, ca_file)) {
+        const char *bundle = ca_bundle();
+
+        trust->sslmode = "verify-full";
+        if (bundle != NULL)
+            snprintf(ca_file, PATH_MAX, "%s", bundle);
+    }
     pq->PQconninfoFree(options);
     return true;
 }

@@ -23,6 +23,8 @@ static const char *connection_advice(enum status failure, const char *error)
         enum status status;
         const char *advice;
     } table[] = {
+        {DB_SQLSTATE_SETTINGS " ", ST_OK,
+         "correct the database setting or its files: see \"Hosted databases\" in the database guide"},
         {"28P01 ", ST_OK, "correct the password in the database setting"},
         {"28000 ", ST_OK,
          ADVICE("create the role with sudo hookonce setup, or correct it in the database setting",

@@ -112,6 +112,10 @@ struct db *doctor_db(struct doctor *d, const struct conf *conf)
     if (status != ST_OK)
         health_fail(&d->health, d->plain_conf, status, db == NULL ? "" : db_error(db));
     else if (check_server(d, db)) {
+        if (db_file_problem(db) != NULL)
+            doctor_report(d, DOCTOR_NOTE, "database",
+                          "connected without a file that the settings name: %s",
+                          db_file_problem(db));
         health_load(&d->health, db, d->plain_conf);
         if (check_tables(d, db, conf->schema))
             return db;

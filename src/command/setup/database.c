@@ -304,9 +304,12 @@ enum status setup_database(const struct setup *s, const struct conf *conf,
     const char *url = database_url(s, conf);
     const char *schema = conf != NULL ? conf->schema : s->schema;
     struct db_place place;
+    char why[DB_WHY_MAX];
     struct db *db;
     enum status status;
 
+    if (!db_readable(url, why))
+        return cmd_fail(ST_CONF, "%s", why);
     if (!read_place(s, url, &place))
         return cmd_fail(ST_CONF,
                         "invalid connection string: use postgresql://USER:PASSWORD@HOST/NAME");

@@ -1,0 +1,90 @@
+#include "db_explain.h"
+
+#include "sqlstate.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define UNVERIFIED "certificate verify failed"
+#define NAME_CA    "download the database host's CA certificate, and name it with sslrootcert=PATH"
+
+/* libpq and PgBouncer have no specific SQLSTATE for these failures, so their text selects the
+ * remedy. The programs never set LC_MESSAGES, so libpq's text is English. */
+static const struct cause {
+    const char *text, *remedy;
+} causes[] = {
+    {UNVERIFIED, NAME_CA},
+    {"root certificate file", NAME_CA},
+    {"does not match host name", "connect by a name that the certificate has"},
+    {"could not translate host name", "check the name, and this machine's DNS"},
+    {"no password supplied", "add the password to the connection string, or to ~/.pgpass"},
+    {"certificate file", "correct sslcert"},
+    {"private key file", "correct sslkey"},
+};
+
+static const struct cause *find_cause(const char *message)
+{
+    for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
+        if (strstr(message, causes[i].text) != NULL)
+            return &causes[i];
+    }
+    return NULL;
+}
+
+/* Copies the line of a message that has a text, without the server's address before the reason. */
+static void copy_reason(const char *message, const char *text, char reason[DB_ERROR_MAX])
+{
+    const char *line = strstr(message, text), *address_end;
+
+    while (line > message && line[-1] != '\n')
+        line--;
+    snprintf(reason, DB_ERROR_MAX, "%.*s", (int)strcspn(line, "\n"), line);
+    address_end = strstr(reason, " failed: ");
+    if (address_end != NULL) {
+        address_end += strlen(" failed: ");
+        memmove(reason, address_end, strlen(address_end) + 1);
+    }
+}
+
+static void explain_settings(const struct db_refusal *r, char error[DB_ERROR_MAX])
+{
+    const struct cause *cause = find_cause(r->message);
+    char reason[DB_ERROR_MAX], text[2 * DB_ERROR_MAX];
+
+    copy_reason(r->message, cause != NULL ? cause->text : "", reason);
+    if (r->file_problem[0] != '\0')
+        snprintf(text, sizeof(text), "%s; %s", r->file_problem, reason);
+    else if (cause == NULL)
+        return;
+    else if (strcmp(cause->text, UNVERIFIED) == 0)
+        snprintf(text, sizeof(text),
+                 "%s: %s; the server's certificate is not signed by a CA in %.200s, or has expired "
+                 "or been revoked",
+                 UNVERIFIED, cause->remedy, r->ca_file);
+    else
+        snprintf(text, sizeof(text), "%s: %s", reason, cause->remedy);
+    sqlstate_describe(DB_SQLSTATE_SETTINGS, text, error, DB_ERROR_MAX);
+}
+
+static void explain_options(const char *reason, char error[DB_ERROR_MAX])
+{
+    char hint[DB_ERROR_MAX];
+
+    snprintf(hint, sizeof(hint),
+             "PgBouncer rejects options= in the connection string: remove it, and replace a "
+             "search_path with schema = NAME in the configuration: %s",
+             reason);
+    sqlstate_describe("08P01", hint, error, DB_ERROR_MAX);
+}
+
+/* The server responds with 28000 when libpq has gone on without TLS, or without a certificate. Any
+ * other SQLSTATE shows that the settings have served. */
+void db_explain(const struct db_refusal *refusal, char error[DB_ERROR_MAX])
+{
+    const char *options = strstr(refusal->message, "unsupported startup parameter");
+
+    if (options != NULL)
+        explain_options(options, error);
+    else if (refusal->sqlstate[0] == '\0' || strcmp(refusal->sqlstate, "28000") == 0)
+        explain_settings(refusal, error);
+}
