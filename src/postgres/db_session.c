@@ -398,7 +398,7 @@ static void begin_connection(struct db *db, const struct db_string *string,
                              const struct db_host *host, struct db_hosts *given)
 {
     const char *conninfo = string->conninfo.data;
-    struct db_trust trust;
+    struct db_trust trust = {0};
 
     db->conn =
         db_trust_choose(db->pq, conninfo, &trust) ? start_libpq(db, conninfo, host, &trust) : NULL;

@@ -43,7 +43,6 @@ bool db_trust_choose(const struct pq *pq, const char *conninfo, struct db_trust 
     if (options == NULL)
         return false;
     db_files_find(options, &trust->files);
-    trust->sslmode = NULL;
     if (wants_system_cas(options, ca_file)) {
         const char *bundle = ca_bundle();
 

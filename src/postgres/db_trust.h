@@ -16,7 +16,7 @@ struct db_trust {
 
 /* Chooses verify-full with the system's CAs for sslrootcert=system, and for sslmode=verify-full if
  * the user has no CA file. No weaker mode gets these CAs: it would accept anybody's certificate.
- * Returns false without memory. */
+ * trust must be zeroed. Returns false without memory. */
 bool db_trust_choose(const struct pq *pq, const char *conninfo, struct db_trust *trust) MUST_CHECK;
 
 #endif
