@@ -325,9 +325,11 @@ WITH given AS MATERIALIZED (
 ), compared AS MATERIALIZED (
     SELECT given.*, stored.* FROM given, LATERAL (
            SELECT w.event_type <> compared_type
-                  OR given.raw_body IS NOT NULL AND w.raw_body IS DISTINCT FROM given.raw_body
-                  OR w.payload <> given.payload
-                     AND w.payload - 'pending_webhooks' <> given.payload - 'pending_webhooks' AS differs,
+                  -- A repeated sample has a new date, so bodies do not count if both are test traffic.
+                  OR (w.test AND $9 ? 'test') IS NOT TRUE
+                  AND (given.raw_body IS NOT NULL AND w.raw_body IS DISTINCT FROM given.raw_body
+                       OR w.payload <> given.payload
+                          AND w.payload - 'pending_webhooks' <> given.payload - 'pending_webhooks') AS differs,
                   w.payload = '{}' AS purged, compared_type,
                   processed_at IS NULL AND attempts = 0 AND available_at < '9000-01-01' AS waits
              -- An earlier release may have stored the event under its type's previous name.

@@ -86,6 +86,23 @@ class Variants(Endpoint):
         self.assertEqual(self.db.sql("SELECT event ->> 'note', receipt #>> '{headers,x-acme-shop}' FROM seen"), [("opened",) * 2, ("paid",) * 2])
         self.assertEqual((self.reviews(), self.db.count("hookonce_actions", "command LIKE 'variants apply%'")), (0, 1))
 
+    def post_as_test(self, event):
+        now, key = int(time.time()), hmac.digest(b"Hookonce-Test-Signature", SECRET.encode(), "sha256")
+        mark = hmac.digest(key, b"%d." % now + json.dumps(event).encode(), "sha256").hex()
+        self.post(event, {"Hookonce-Test-Signature": "%d.%s" % (now, mark)})
+
+    def test_only_a_test_that_repeats_a_test_leaves_no_variant(self):
+        """Each sample of trigger --id has a new date."""
+        real, test = self.post, self.post_as_test
+        for form, wrap in ("", lambda event: event), ("each = body\n", lambda event: [event, order("other", id="o2")]):
+            self.configure(ACME + form)
+            for n, (first, second, kind, kept) in enumerate([(test, test, "order", 0), (test, test, "refund", 1), (test, real, "order", 1), (real, test, "order", 1)]):
+                name = "e%d_%d" % (len(form), n)
+                first(wrap(order("a", id=name)))
+                second(wrap(order("b", id=name, type=kind)))
+                self.assertEqual((self.db.count("webhook_variants", "event_id = '%s'" % name),
+                                  self.db.count("webhook_inbox", "event_id = '%s' AND deliveries = 2" % name)), (kept, 1), name)
+
     def test_quotas(self):
         self.configure(ACME + "each = body\n")
         self.post([order("a", n) for n in range(1, 30)])
