@@ -1,6 +1,8 @@
 #include "cli/cmd.h"
 #include "common/clock.h"
 #include "overrides.h"
+#include "provider/event.h"
+#include "provider/id_rules.h"
 #include "sample.h"
 #include "signer.h"
 
@@ -60,17 +62,22 @@ static enum status trigger_list(const char *provider)
     return ST_OK;
 }
 
+static struct scheme_signing signing_of(const struct trigger *t, const struct buf *body, bool form)
+{
+    return (struct scheme_signing){.policy = &t->signer.policy,
+                                   .body = body->data,
+                                   .len = body->len,
+                                   .time = clock_wall(),
+                                   .id = t->id,
+                                   .type = t->type,
+                                   .form = form,
+                                   .headers = t->signer.route_headers.data,
+                                   .test = true};
+}
+
 static enum status send(const struct trigger *t, const struct buf *body, bool form, const char *url)
 {
-    const struct scheme_signing signing = {.policy = &t->signer.policy,
-                                           .body = body->data,
-                                           .len = body->len,
-                                           .time = clock_wall(),
-                                           .id = t->id,
-                                           .type = t->type,
-                                           .form = form,
-                                           .headers = t->signer.route_headers.data,
-                                           .test = true};
+    const struct scheme_signing signing = signing_of(t, body, form);
     struct trial_key trial = {.name = "",
                               .subject = t->id,
                               .secrets = signer_key_secrets(&t->signer, url),
@@ -97,11 +104,79 @@ static void warn_minimal(const struct trigger *t)
                        t->provider);
 }
 
-/* Returns the time in the event's body. With --id, a repeated event must have the same body, or it
- * would be kept as a variant. A time whose age the provider's SDK checks must still be current. */
-static int64_t event_time(const struct command *c, const struct scheme *scheme)
+/* Appends the id under which the endpoint would store the event, or nothing if it would not. */
+static enum status read_stored_id(const struct trigger *t, const struct sample_event *event,
+                                  const char *url, struct buf *id)
 {
-    return c->value[ID] != NULL && scheme->renew == NULL ? FIXED_TIME : clock_wall();
+    struct scheme_signing signing;
+    struct signed_call call;
+    struct buf body;
+    bool form;
+    enum status status = sample_write(event, &body, &form);
+
+    signed_call_init(&call);
+    signing = signing_of(t, &body, form);
+    if (status == ST_OK && signer_request(url, &signing, NULL, &call) == ST_OK) {
+        signing = signing_of(t, &call.body, form);
+        trial_key_event_id(&signing, call.url.data, call.headers.data, id);
+    }
+    signed_call_release(&call);
+    buf_release(&body);
+    return status;
+}
+
+/* A repeat with the same --id must be a duplicate. Where the date decides the stored id, as it does
+ * for a provider whose events are identified by their digest, that takes a fixed date. */
+static enum status keep_repeatable(const struct trigger *t, struct sample_event *event,
+                                   const char *url)
+{
+    struct sample_event fixed = *event;
+    struct buf id, fixed_id;
+    enum status status;
+
+    fixed.time = FIXED_TIME;
+    buf_init(&id, EVENT_NAME_MAX + 1);
+    buf_init(&fixed_id, EVENT_NAME_MAX + 1);
+    status = read_stored_id(t, event, url, &id);
+    if (status == ST_OK)
+        status = read_stored_id(t, &fixed, url, &fixed_id);
+    if (id.len > 0 && fixed_id.len > 0 && strcmp(id.data, fixed_id.data) != 0)
+        *event = fixed;
+    buf_release(&id);
+    buf_release(&fixed_id);
+    return status;
+}
+
+static enum status send_sample(const struct command *c, struct trigger *t,
+                               struct sample_event *event)
+{
+    struct buf body = {0}, url;
+    enum status status;
+    bool form = false;
+
+    buf_init(&url, 4096);
+    status = signer_target_url(&t->signer, c->value[URL], &url);
+    if (status == ST_OK && c->value[ID] != NULL && !id_per_delivery(event->scheme, t->type))
+        status = keep_repeatable(t, event, url.data);
+    if (status == ST_OK)
+        status = sample_write(event, &body, &form);
+    if (status == ST_OK)
+        status = send(t, &body, form, url.data);
+    buf_release(&body);
+    buf_release(&url);
+    return status;
+}
+
+static enum status print_sample(const struct sample_event *event)
+{
+    struct buf body;
+    bool form;
+    enum status status = sample_write(event, &body, &form);
+
+    if (status == ST_OK)
+        fwrite(body.data, 1, body.len, stdout);
+    buf_release(&body);
+    return status;
 }
 
 /* Builds an event and sends it as the provider would or, with --print, prints it as a handler would
@@ -111,34 +186,23 @@ static enum status trigger(const struct command *c, struct trigger *t)
     struct scheme scheme = *t->signer.policy.scheme;
     const struct conf_endpoint *e =
         t->signer.endpoint != NULL ? t->signer.endpoint : &t->signer.conf->endpoints[0];
-    bool print = c->value[PRINT] != NULL, form;
+    bool print = c->value[PRINT] != NULL;
     /* With --id, a second event must be a duplicate, even if its time is a part of its id. */
-    const struct sample_event event = {.provider = t->provider,
-                                       .type = t->type,
-                                       .id = t->id,
-                                       .scheme = &scheme,
-                                       .time = event_time(c, &scheme),
-                                       .time_place = c->value[ID] == NULL ? e->event_time : NULL,
-                                       .overrides = &c->repeated,
-                                       .indented = print};
-    struct buf body, url;
-    enum status status;
+    struct sample_event event = {.provider = t->provider,
+                                 .type = t->type,
+                                 .id = t->id,
+                                 .scheme = &scheme,
+                                 .time = clock_wall(),
+                                 .time_place = c->value[ID] == NULL ? e->event_time : NULL,
+                                 .overrides = &c->repeated,
+                                 .indented = print};
 
     if (!sample_exists(t->provider, t->type))
         warn_minimal(t);
-    if (print)
-        scheme.each = NULL; /* handlers get no list around the event */
-    status = sample_write(&event, &body, &form);
-    buf_init(&url, 4096);
-    if (status == ST_OK && print)
-        fwrite(body.data, 1, body.len, stdout);
-    else if (status == ST_OK)
-        status = signer_target_url(&t->signer, c->value[URL], &url);
-    if (status == ST_OK && !print)
-        status = send(t, &body, form, url.data);
-    buf_release(&body);
-    buf_release(&url);
-    return status;
+    if (!print)
+        return send_sample(c, t, &event);
+    scheme.each = NULL; /* handlers get no list around the event */
+    return print_sample(&event);
 }
 
 static enum status trigger_run(struct command *c)

@@ -27,11 +27,13 @@ class Requests(unittest.TestCase):
             item = json.loads(presets.run("trigger", "--print", "--id", given, "adyen", "CAPTURE")[1])["notificationItems"][0]["NotificationRequestItem"]
             self.assertEqual((item["pspReference"], item["success"]), expected)
 
-    def test_an_id_fixes_the_time_unless_the_sdk_checks_its_age(self):
-        """Otherwise a repeated sample would be kept as a variant."""
+    def test_an_id_fixes_the_time_only_if_a_repeat_would_be_a_new_event(self):
+        """A handler that compares times would discard an old sample. Zoom's events are identified by their digest."""
         began = int(time.time())
+        self.assertEqual(json.loads(self.trigger("zoom", "meeting.started", "--id", "a").body)["event_ts"], 1767225600000)
+        self.assertGreaterEqual(json.loads(presets.run("trigger", "--print", "--id", "evt_1", "stripe", "invoice.paid")[1])["created"], began - 1)
         request = self.trigger("stripe", "invoice.paid", "--id", "evt_1")
-        self.assertEqual(json.loads(request.body)["created"], 1767225600)
+        self.assertGreaterEqual(json.loads(request.body)["created"], began - 1)
         self.assertGreaterEqual(int(request.headers["Stripe-Signature"].split(",")[0][2:]), began - 1)
         self.assertGreaterEqual(json.loads(self.trigger("stripe", "invoice.paid").body)["created"], began - 1)
         self.assertGreaterEqual(json.loads(self.trigger("linear", "Issue", "--id", "a").body)["webhookTimestamp"] / 1000, began - 1)

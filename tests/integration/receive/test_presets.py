@@ -8,6 +8,7 @@ import os
 import subprocess
 import tempfile
 import threading
+import time
 import urllib.parse
 
 import hook
@@ -239,21 +240,27 @@ class Commands(hook.Case):
         return "http://127.0.0.1:%d" % server.server_port
 
     def trigger(self, most):
-        """Triggers so many types of each provider."""
+        """Triggers so many types of each provider, and repeats each with the same id in a later second."""
         rows = json.loads(run("providers", "--json")[1])
         for at in range(0, len(rows), AT_ONCE):
             self.env = hook.environment(HOOKONCE_CONF=self.sections(rows[at:at + AT_ONCE]))
             responder = self.responder()
             url = self.gateway(responder)
-            for name in [row["provider"] for row in rows[at:at + AT_ONCE] if row["provider"] not in {*PUBLIC, *INSIDE, *FETCHES_KEYS, "apple", "paypal", "sns", "wix"}]:
-                for n, kind in enumerate(run("trigger", name)[1].splitlines()[:most]):
+            names = [row["provider"] for row in rows[at:at + AT_ONCE] if row["provider"] not in {*PUBLIC, *INSIDE, *FETCHES_KEYS, "apple", "paypal", "sns", "wix"}]
+            samples = [(name, n, kind) for name in names for n, kind in enumerate(run("trigger", name)[1].splitlines()[:most])]
+            for _ in range(2):
+                second = int(time.time())
+                hook.wait_for(lambda: int(time.time()) > second)
+                for name, n, kind in samples:
                     with self.subTest(name, type=kind):
                         code, out, err = run("trigger", name, kind, "--url", "%s/webhooks/%s" % (url, name),
                                              "--id", "one%d" % n, env=self.env)
                         self.assertEqual((code, err), (0, ""))
                         self.assertRegex(out, "^200 .*%s\n$" % kind)
                         self.assertEqual(self.db.count("webhook_inbox", "provider = '%s' AND event_type = '%s'" % (name, kind)), 1)
+                samples = [sample for sample in samples if sample[0] not in ("ghost", "mollie-classic")]  # their repeats are new events
             responder.stop()
+        self.assertEqual((self.db.count("webhook_variants"), self.db.count("webhook_reviews", "reason <> 'parked'")), (0, 0))
 
     @hook.slow
     def test_trigger(self):
