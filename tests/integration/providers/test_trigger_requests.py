@@ -38,6 +38,23 @@ class Requests(unittest.TestCase):
         self.assertGreaterEqual(json.loads(self.trigger("stripe", "invoice.paid").body)["created"], began - 1)
         self.assertGreaterEqual(json.loads(self.trigger("linear", "Issue", "--id", "a").body)["webhookTimestamp"] / 1000, began - 1)
 
+    def test_the_lines_of_an_invoice_add_up(self):
+        """Routes read the price from the first line."""
+        def sample(provider, kind):
+            return json.loads(presets.run("trigger", "--print", provider, kind)[1])
+        kinds = [kind for kind in presets.run("trigger", "stripe")[1].split() if kind.startswith("invoice.")]
+        self.assertIn("invoice.paid", kinds)
+        for kind in kinds:
+            invoice = sample("stripe", kind)["data"]["object"]
+            line, = invoice["lines"]["data"]
+            self.assertEqual((line["invoice"], line["currency"], line["amount"], line["pricing"]["price_details"]["price"]),
+                             (invoice["id"], invoice["currency"], invoice["total"], "price_sample"), kind)
+        for kind in "subscription_created", "payment_succeeded":
+            invoice = sample("chargebee", kind)["content"]["invoice"]
+            self.assertEqual([line["amount"] for line in invoice["line_items"]], [invoice["total"]], kind)
+        order = sample("polar", "order.created")["data"]
+        self.assertEqual([item["amount"] for item in order["items"]], [order["subtotal_amount"]])
+
     def test_further_headers(self):
         headers = self.trigger("shopify", "orders/paid").headers
         for name in "Hmac-Sha256", "Topic", "Webhook-Id", "Shop-Domain", "API-Version":
