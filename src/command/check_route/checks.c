@@ -2,6 +2,8 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
+#include <strings.h>
 
 enum verdict { HOLDS, WARNS, FAILS, UNTRIED };
 
@@ -147,6 +149,23 @@ static enum status check_forged_key(struct run *run)
     return ST_OK;
 }
 
+static bool mentions(const struct reply *reply, const char *word)
+{
+    for (const char *at = reply->text; *at != '\0'; at++) {
+        if (strncasecmp(at, word, strlen(word)) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Routes respond with 400 both to a bad signature and to an event that they cannot use, so only
+ * their words tell the two apart. */
+static bool suggests_secret(const struct reply *reply)
+{
+    return reply->code == 401 || mentions(reply, "signature") || mentions(reply, "secret") ||
+           mentions(reply, "hmac");
+}
+
 /* Reports a request that is valid, but was refused or has failed. */
 static void say_failed(struct run *run, const struct reply *reply)
 {
@@ -154,12 +173,19 @@ static void say_failed(struct run *run, const struct reply *reply)
 
     if (reply->echo == ECHO_KEY)
         remedy = "the key was confirmed nevertheless; roll the mark back when the route fails";
+    else if (reply->code < 500 && mentions(reply, "csrf"))
+        remedy = "exempt the route from CSRF protection";
     else if (reply->code == 403 && run->route->key_secrets.count == 0)
         remedy = "this provider has no secret that could sign the key, so set forward_secret";
     else if (reply->code == 403)
         remedy = "check the application's HOOKONCE_SECRET, then its clock and the CSRF exemption";
-    else if (reply->code == 400 || reply->code == 401)
+    else if (reply->code < 500 && suggests_secret(reply))
         remedy = "check the route's signing secret";
+    else if (reply->code == 400 && run->route->options.stored.event_id == NULL)
+        remedy =
+            "see the application's log for why it rejects the event; if it needs other data than the sample has, use --set or --event";
+    else if (reply->code == 400)
+        remedy = "see the application's log for why it rejects the event";
     else if (reply->code < 500)
         remedy = "check the URL and the CSRF exemption";
     else if (run->route->options.stored.event_id == NULL)

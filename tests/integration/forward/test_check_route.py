@@ -68,6 +68,14 @@ class Basics(CheckRoute):
                      (*SAMPLE, "--sink", "app"), ("strpe", "a", "--secret", "s", *url)):
             self.assertEqual(self.command(*args, "--yes").returncode, 2, args)
 
+    def test_the_secret_is_blamed_only_if_the_response_suggests_it(self):
+        for status, text, remedy in ((400, b"No Signatures found", "signing secret"), (401, b"", "signing secret"), (400, b"the invoice has no price", "--set"),
+                                     (400, b"", "--set"), (403, b"CSRF verification failed", "exempt the route")):
+            self.app.answer = lambda request: (status, {}, text)
+            failed = re.search(r"the route failed .*", self.command(*SAMPLE, "--url", self.app.url, "--yes").stdout)[0]
+            self.assertIn(remedy, failed)
+            self.assertEqual("secret" in failed.lower(), "secret" in remedy, failed)
+
     def test_other_targets(self):
         self.app.answer = lambda request: (400, {"Hookonce-Outcome": "rejected"}, b"")
         for url, what, message in ((self.app.url, SAMPLE, "hookonce itself"), ("http://127.0.0.1:%d/" % hook.free_port(), SAMPLE, "did not respond"),
