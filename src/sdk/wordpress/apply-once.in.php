@@ -64,6 +64,7 @@ final class ApplyOnce
             self::notify('Delete the file apply-once.php of version 1.1.0. It keeps the current version from running.');
             return;
         }
+        self::warnOfShops();
         $isSigned = Forward::secret() !== null;
         if (!$isSigned) {
             self::notify('Add define(\'HOOKONCE_SECRET\', \'...\'); to wp-config.php, with the signing secret of the'
@@ -72,6 +73,19 @@ final class ApplyOnce
         }
         if (Forward::header($_SERVER, 'Hookonce-Key') !== null) {
             $isSigned ? (new self(true))->wrapRequest() : new UnsignedRoutes(new self(false));
+        }
+    }
+
+    /** These shops keep a webhook and the returning customer apart by a write, which the transaction hides. */
+    private static function warnOfShops(): void
+    {
+        $shops = [
+            'WooCommerce' => class_exists('WooCommerce', false),
+            'Easy Digital Downloads' => defined('EDD_PLUGIN_FILE'),
+        ];
+        foreach (array_keys(array_filter($shops)) as $shop) {
+            self::notify("Do not use this plugin with $shop: its orders can then be fulfilled twice. Remove"
+                . ' "once = on" from the hookonce configuration, and then deactivate or delete this plugin.');
         }
     }
 

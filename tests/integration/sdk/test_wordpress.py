@@ -454,6 +454,17 @@ class Installation(SharedSite, Forward):
         $upgrader->install('%s') === true || exit(json_encode($upgrader->skin->get_upgrade_messages()));
         exit(json_encode([$upgrader->plugin_info(), activate_plugin($upgrader->plugin_info())]));"""
 
+    def test_a_shop_that_must_not_be_wrapped(self):
+        """Each stand-in is a real plugin that declares what the shop's main file does."""
+        manage = "require_once ABSPATH . 'wp-admin/includes/plugin.php'; %s('shop.php');"
+        for shop, code in ("WooCommerce", "final class WooCommerce {}"), ("Easy Digital Downloads", "define('EDD_PLUGIN_FILE', __FILE__);"):
+            self.shop.write("wp-content/plugins/shop.php", "<?php\n// Plugin Name: Shop\n" + code)
+            self.assertNotIn("twice", self.shop.evaluate(NOTICES % 1))
+            self.shop.evaluate(manage % "activate_plugin")
+            self.assertRegex(self.shop.evaluate(NOTICES % 1), "Do not use this plugin with %s: .*twice" % shop)
+            self.assertEqual(self.shop.evaluate(NOTICES % 0), "")
+            self.shop.evaluate(manage % "deactivate_plugins")
+
     def test_the_archive_alone_and_beside_a_copy(self):
         copy = self.shop.directory / "wp-content/mu-plugins/apply-once.php"
         copy.unlink()
