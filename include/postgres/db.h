@@ -214,6 +214,9 @@ bool db_names_path(const struct db *db);
 const char *db_error(const struct db *db);
 /* The same for a reader: without the dashes that stand for a missing SQLSTATE in the log. */
 const char *db_error_text(const struct db *db);
+/* Returns the DETAIL of the last statement that the server failed, which may have several lines; or
+ * "". A handler can put anything there, so it is not for the log. */
+const char *db_error_detail(const struct db *db);
 
 int db_rows_count(const struct db_rows *rows);
 /* Returns a value, which lives as long as the rows; NULL for SQL's NULL. */

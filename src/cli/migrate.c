@@ -4,6 +4,7 @@
 #include "admin/bindings.h"
 #include "admin/schema.h"
 #include "common/audience.h"
+#include "common/text.h"
 #include "outbox/restore.h"
 
 #include <stdio.h>
@@ -85,6 +86,19 @@ static enum status report_collisions(struct db *db, enum status status, const ch
     return status;
 }
 
+/* Only an error's detail names the objects that are in the way, such as a user's view. */
+static enum status report_with_detail(struct db *db, enum status status, const char *error)
+{
+    char detail[DB_ERROR_MAX];
+    bool dependents = strncmp(error, "2BP01 ", 6) == 0 || strncmp(error, "0A000 ", 6) == 0;
+
+    text_clean(detail, sizeof(detail), db_error_detail(db), sizeof(detail), 1);
+    return cmd_fail(status, "%s: %s\n%s%s", status_text(status), error, detail,
+                    dependents
+                        ? "\nDrop the dependent objects, run migrate again, and then recreate them"
+                        : "");
+}
+
 /* Reports why a migration failed. Tells a role without privileges who may migrate, or which GRANT
  * is missing. */
 static enum status explain_failure(struct db *db, enum status status)
@@ -95,6 +109,8 @@ static enum status explain_failure(struct db *db, enum status status)
     snprintf(error, sizeof(error), "%s", db_error_text(db));
     if (strncmp(error, "42P07 ", 6) == 0 || strncmp(error, "42723 ", 6) == 0)
         return report_collisions(db, status, error);
+    if (status == ST_DB_SQL && db_error_detail(db)[0] != '\0')
+        return report_with_detail(db, status, error);
     if (strncmp(error, "42501 ", 6) != 0 || schema_explain_denial(db, &rows) != ST_OK)
         return cmd_fail(status, "%s: %s", status_text(status), error);
     status = cmd_fail(status, "%s%s: %s", db_value(rows, 0, 0),

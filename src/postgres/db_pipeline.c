@@ -127,6 +127,25 @@ static enum status next_result(struct db *db, PGresult **result)
     return ST_OK;
 }
 
+/* The DETAIL of these classes quotes the values or the row, which may be payload. */
+static void keep_detail(struct db *db, const PGresult *result, const char *state)
+{
+    const char *detail = db->pq->PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
+    bool has_data = state == NULL || strncmp(state, "22", 2) == 0 || strncmp(state, "23", 2) == 0;
+
+    snprintf(db->detail, sizeof(db->detail), "%s", detail != NULL && !has_data ? detail : "");
+}
+
+/* A table or privilege that a user's code lacks is no fault of hookonce's schema. */
+static enum status blame_handler(struct db *db)
+{
+    const char *role = db->pq->PQparameterStatus(db->conn, "session_authorization");
+
+    sqlstate_add_grant(role != NULL ? role : db->pq->PQuser(db->conn), db->error,
+                       sizeof(db->error));
+    return ST_DB_SQL;
+}
+
 /* Keeps a failed statement's error and returns the status. Hangs up when the error ended the
  * session. */
 static enum status classify_failure(struct db *db, const PGresult *result)
@@ -138,6 +157,10 @@ static enum status classify_failure(struct db *db, const PGresult *result)
 
     sqlstate_describe(state, message != NULL ? message : db->pq->PQerrorMessage(db->conn),
                       db->error, sizeof(db->error));
+    keep_detail(db, result, state);
+    if (status == ST_DB_SCHEMA &&
+        sqlstate_in_handler(db->pq->PQresultErrorField(result, PG_DIAG_CONTEXT)))
+        status = blame_handler(db);
     if (state == NULL || severity == NULL)
         return status;
     /* after its own error the server runs nothing more; class 08 may come from a pooler */

@@ -192,6 +192,11 @@ const char *db_file_problem(const struct db *db)
     return db->file_problem[0] != '\0' ? db->file_problem : NULL;
 }
 
+const char *db_error_detail(const struct db *db)
+{
+    return db->detail;
+}
+
 bool db_denied(const struct db *db)
 {
     return db->denied;

@@ -80,6 +80,7 @@ struct db {
     char error[DB_ERROR_MAX];
     char file_problem[DB_FILE_PROBLEM_MAX];          /* see db_file_problem */
     char ca_file[200];                               /* of the last connection, for messages */
+    char detail[DB_ERROR_MAX];                       /* see db_error_detail */
     bool (*keep_waiting)(void *self, int waited_ms); /* see db_on_stall */
     void *waiter;
 };

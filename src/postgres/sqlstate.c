@@ -1,5 +1,6 @@
 #include "sqlstate.h"
 
+#include "common/buf.h"
 #include "common/compiler.h"
 #include "postgres/db.h"
 
@@ -102,4 +103,60 @@ void sqlstate_describe(const char *sqlstate, const char *message, char *out, siz
         len = before_value(message, len);
     snprintf(out, room, "%s %.*s", sqlstate, (int)len, message);
     cut_to_character(out);
+}
+
+bool sqlstate_in_handler(const char *context)
+{
+    const char *outermost = context != NULL ? strrchr(context, '\n') : NULL;
+
+    outermost = outermost != NULL ? outermost : context;
+    if (outermost == NULL)
+        return false;
+    if (strstr(outermost, "webhook_call(") != NULL)
+        return true;
+    /* A trigger's function has no arguments, and hookonce's own have these prefixes. */
+    return strstr(outermost, "()") != NULL && strstr(outermost, "hookonce_") == NULL &&
+           strstr(outermost, "webhook_") == NULL;
+}
+
+/* Always quotes, because even a name in lower case may be a keyword, such as order or user. */
+static void add_identifier(struct buf *out, const char *name)
+{
+    buf_text(out, "\"");
+    for (; *name != '\0'; name++)
+        buf_add(out, *name == '"' ? "\"\"" : name, *name == '"' ? 2 : 1);
+    buf_text(out, "\"");
+}
+
+void sqlstate_add_grant(const char *role, char *error, size_t room)
+{
+    static const char rows_note[] = " you can leave out what the handler does not need";
+    static const struct {
+        const char *denial, *privileges, *note;
+    } grants[] = {
+        {"42501 permission denied for table ", "SELECT, INSERT, UPDATE, DELETE ON", rows_note},
+        {"42501 permission denied for view ", "SELECT, INSERT, UPDATE, DELETE ON", rows_note},
+        {"42501 permission denied for foreign table ", "SELECT, INSERT, UPDATE, DELETE ON",
+         rows_note},
+        {"42501 permission denied for materialized view ", "SELECT ON", ""},
+        {"42501 permission denied for sequence ", "USAGE ON SEQUENCE", ""},
+        {"42501 permission denied for schema ", "USAGE ON SCHEMA", ""},
+        {"42501 permission denied for function ", "EXECUTE ON FUNCTION", ""},
+        {"42501 permission denied for procedure ", "EXECUTE ON PROCEDURE", ""},
+    };
+    struct buf text;
+
+    buf_init(&text, room - 1);
+    for (size_t i = 0; role != NULL && i < ARRAY_LEN(grants); i++) {
+        if (strncmp(error, grants[i].denial, strlen(grants[i].denial)) != 0)
+            continue;
+        buf_format(&text, "%s: as its owner, run GRANT %s ", error, grants[i].privileges);
+        add_identifier(&text, error + strlen(grants[i].denial));
+        buf_text(&text, " TO ");
+        add_identifier(&text, role);
+        buf_format(&text, ";%s", grants[i].note);
+    }
+    if (text.len > 0 && !buf_failed(&text))
+        snprintf(error, room, "%s", text.data);
+    buf_release(&text);
 }

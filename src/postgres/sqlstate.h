@@ -18,4 +18,12 @@ bool sqlstate_take(char *message, char state[6]);
  * fit, which may be payload: such a message is cut before the value. */
 void sqlstate_describe(const char *sqlstate, const char *message, char *out, size_t room);
 
+/* Returns whether an error's CONTEXT, which may be NULL, shows that it arose in a user's code: a
+ * bound function or a trigger. */
+bool sqlstate_in_handler(const char *context);
+
+/* Appends the GRANT that the role needs to an error of sqlstate_describe, if that denies access to
+ * an object. Only the message names the object, so one in another language is left as it is. */
+void sqlstate_add_grant(const char *role, char *error, size_t room);
+
 #endif

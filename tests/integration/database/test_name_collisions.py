@@ -225,3 +225,19 @@ class Rights(Case):
                          [("mine",)])
         self.env = env
         self.assertWorks()
+
+
+class DependentObjects(Case):
+    @hook.long
+    def test_migrate_names_the_view_that_is_in_its_way(self):
+        self.fresh()
+        for name in sorted(os.listdir(os.path.join(hook.ROOT, "db"))):
+            if "001" <= name < "045":
+                with open(os.path.join(hook.ROOT, "db", name)) as f:
+                    self.db.sql(f.read())
+        self.db.sql("CREATE VIEW weekly_report AS SELECT * FROM hookonce_sinks")
+        refused = run("migrate", "--database", self.db.url)
+        self.assertEqual(refused.returncode, 4)
+        self.assertRegex(refused.stderr, "view weekly_report depends on .*\nDrop the dependent objects")
+        self.db.sql("DROP VIEW weekly_report")
+        self.assertEqual(run("migrate", "--database", self.db.url).returncode, 0)

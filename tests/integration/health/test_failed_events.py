@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 
 import health_case
@@ -100,6 +101,31 @@ class TestEvents(health_case.Case):
         self.assertIn(TYPO, run.stderr)
         self.assertIn("hookonce show evt_1", run.stderr)
         self.assertIn(TYPO, self.ok("show", "evt_1"))
+
+    @hook.long
+    def test_a_handler_is_told_each_grant_that_it_lacks(self):
+        env, role = self.role()
+        self.grant(role)
+        self.db.sql('CREATE SCHEMA shop; CREATE TABLE "order" (id serial); CREATE TABLE "a ""B" (); CREATE FUNCTION shop.tax() RETURNS int LANGUAGE sql AS $$ SELECT 1 $$')
+        self.handler('INSERT INTO "order" DEFAULT VALUES; PERFORM shop.tax() FROM "a ""B"', "customer.created")
+        self.configure(database=env["DATABASE_URL"])
+        for _ in "table", "sequence", "schema", "other table":
+            run = self.trigger()
+            self.assertIn("handler_failed", run.stdout)
+            grant = re.search(r"run (GRANT .*?;)", run.stderr)[1]
+            self.assertIn(grant, self.ok("causes"))
+            self.db.sql(grant)
+        self.assertEqual((self.trigger().returncode, self.db.count('"order"')), (0, 1))
+
+    def test_a_trigger_is_told_its_grant_too(self):
+        env, role = self.role()
+        self.grant(role)
+        self.db.sql("CREATE TABLE licences (); CREATE FUNCTION license() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO licences DEFAULT VALUES; RETURN NULL; END $$;"
+                    "CREATE TRIGGER license AFTER INSERT ON ledger_entries FOR EACH ROW EXECUTE FUNCTION license()")
+        self.configure(database=env["DATABASE_URL"])
+        answer = self.cgi(hook.paid("evt_1"))
+        self.assertAnswer(answer, 500, "handler_failed")
+        self.assertRegex(answer.log, "GRANT .*licences.* TO .*" + role)
 
     @hook.slow
     def test_sync(self):
