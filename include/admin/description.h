@@ -20,10 +20,11 @@ struct description {
     bool of_forwards; /* may be set beforehand: the notes say "forward", not "sink" */
     const struct action_words *words;
     const struct selection *selection;
-    bool named;       /* the operator has named the rows, and given no mere filter */
-    bool warns;       /* a note is a warning */
-    bool excludes;    /* a note says why rows that match are not selected */
-    char states[256]; /* of the selection: "2 retrying, 1 dead-lettered"; or "" */
+    bool named;           /* the operator has named the rows, and given no mere filter */
+    bool warns;           /* a note is a warning */
+    bool excludes;        /* a note says why rows that match are not selected */
+    char states[256];     /* of the selection: "2 retrying, 1 dead-lettered"; or "" */
+    char error[NOTE_MAX]; /* of a selected row, if the filter has a cause's key; or "" */
     int count;
     struct note {
         /* The action repeats, discards or misses something, or waits for an operator. */
@@ -43,6 +44,9 @@ void describe_backfill(struct db *db, const struct backfill *backfill, struct de
 /* conf may be NULL. */
 void describe_resume(struct db *db, const struct conf *conf, const char *endpoint,
                      struct description *d);
+/* For a list of events: names the paused forwards if it asks for the state paused, which their
+ * events do not have. Sets only the notes. */
+void describe_list(struct db *db, const struct events_filter *filter, struct description *d);
 void describe_review_replay(struct db *db, int64_t review, struct description *d);
 /* row: from variants_get. */
 void describe_variant(const struct db_rows *row, int64_t id, struct description *d);

@@ -102,7 +102,7 @@ enum status events_write(struct db *db, const struct events_change *change, cons
 enum status events_replay_forwards(struct db *db, const char *ids, int64_t *changed) MUST_CHECK;
 void events_release(struct events_change *change);
 
-/* Return true if the heartbeats show that none is running. */
+/* Return true if the heartbeats show that none is running, and that cron does not run one. */
 bool events_lack_worker(struct db *db) MUST_CHECK;
 bool events_lack_dispatcher(struct db *db) MUST_CHECK;
 

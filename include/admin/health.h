@@ -139,6 +139,9 @@ void health_release(struct health *health);
 
 /* Returns whether an endpoint leaves receipts to a worker by its mode, not only after a failure. */
 bool health_needs_worker(const struct conf *conf);
+enum { CRON_LATE_SECONDS = 4500 }; /* some hosts run cron jobs only hourly */
+/* Returns whether cron has run recently, so that no worker or dispatcher needs to be running. */
+bool health_has_cron(const struct health *health);
 /* Returns a phrase that says when cron last ran, which may be in out. */
 #define HEALTH_CRON_TEXT_MAX (TEXT_AGE_MAX + 32)
 const char *health_cron_text(const struct health *health, char out[HEALTH_CRON_TEXT_MAX]);

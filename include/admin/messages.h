@@ -45,9 +45,11 @@ enum message_action {
 /* The columns of messages_list. */
 extern const struct view messages_view;
 extern const struct view messages_forwards_view; /* shows its rows if all are forwards */
+/* The same two for the dashboard, where an unordered forward has the subject of its event. */
+extern const struct view messages_page_view, messages_forwards_page_view;
 /* The caller frees the rows. */
 enum status messages_list(struct db *db, const struct message_filter *filter,
-                          struct db_rows **rows) MUST_CHECK;
+                          const struct view *view, struct db_rows **rows) MUST_CHECK;
 
 /* Lists the state of some messages for each of their sinks. */
 extern const struct view messages_deliveries_view;

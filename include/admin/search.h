@@ -16,6 +16,10 @@ struct search_window {
 enum status search_window_find(struct db *db, int64_t until,
                                struct search_window *window) MUST_CHECK;
 
+/* Returns the word to search for: a number such as #1042 without its sign, which payloads rarely
+ * have. Points into typed, which may be NULL. */
+const char *search_word(const char *typed);
+
 struct search_filter {
     const char *word;
     int64_t limit, offset;

@@ -57,6 +57,22 @@ static void list_states(struct db_rows *rows, struct description *d)
     db_rows_free(rows);
 }
 
+/* keys, ids: those of the selected events and messages; may be NULL. The error only explains the
+ * key, so a failure is ignored. */
+static void find_error(struct db *db, const char *cause, const char *keys, const char *ids,
+                       struct description *d)
+{
+    struct db_rows *rows = NULL;
+
+    if (cause != NULL &&
+        sql_query(
+            db, SQL(description_error, .cause = TEXT(cause), .keys = TEXT(keys), .ids = TEXT(ids)),
+            &rows) == ST_OK &&
+        db_rows_count(rows) > 0 && db_value(rows, 0, 0) != NULL)
+        text_clean(d->error, sizeof(d->error), view_label(db_value(rows, 0, 0)), NOTE_MAX, 0);
+    db_rows_free(rows);
+}
+
 /* ids: the forwards that are sent again; may be NULL. */
 static enum status note_overruled(struct db *db, const struct conf *conf, const char *ids,
                                   struct description *d)
@@ -149,13 +165,19 @@ static void note_dispatcher(struct db *db, struct description *d)
 static void note_forwards(const struct events_change *change, struct description *d)
 {
     const int64_t replays = change->forwards.replays, count = change->forwards.count;
+    const char *advice = ADVICE("; --handler-only avoids that", "");
 
     add_excluded(d, false, change->forwards.superseded, superseded);
-    if (replays > 0)
+    if (replays > 0 && change->selection.count == 1)
         add(d, true,
-            "this resends %" PRId64 " delivered forward%s with a new Hookonce-Key and deletes any "
-            "hookonce_once mark, so the application repeats the effect%s",
-            replays, replays == 1 ? "" : "s", ADVICE("; --handler-only avoids that", ""));
+            "your application will process this event again. If it worked the first time, its "
+            "effect, such as an order, is doubled%s",
+            advice);
+    else if (replays > 0)
+        add(d, true,
+            "your application will process %" PRId64 " delivered forward%s again. Where it worked "
+            "the first time, the effect, such as an order, is doubled%s",
+            replays, replays == 1 ? "" : "s", advice);
     if (change->action == EVENTS_SKIP && count > 0)
         add(d, true, "this discards %" PRId64 " unsent forward%s", count, count == 1 ? "" : "s");
 }
@@ -210,6 +232,7 @@ enum status describe_events(struct db *db, const struct conf *conf,
     if (s->count > 0 && s->missing != NULL)
         add(d, false, "nothing to %s for: %s", d->words->verb, s->missing);
     note_forwards(change, d);
+    find_error(db, change->filter.cause, s->keys, change->forwards.ids, d);
     status = view_query(db, SQL(description_event_states, .keys = TEXT(s->keys)), &states);
     list_states(states, d);
     if (status != ST_OK || change->action == EVENTS_SKIP)
@@ -369,6 +392,7 @@ enum status describe_messages(struct db *db, enum message_action action,
         add(d, false, "not selected: %s", selection->missing);
     else if (selection->count > 0 && selection->missing != NULL)
         add(d, false, "nothing to %s for: %s", d->words->verb, selection->missing);
+    find_error(db, filter->cause, NULL, selection->keys, d);
     status = messages_count_states(db, action, filter, selection, &states);
     list_states(states, d);
     if (status != ST_OK || action == MESSAGES_SKIP)
@@ -427,6 +451,24 @@ void describe_resume(struct db *db, const struct conf *conf, const char *endpoin
                    d);
     if (e != NULL && e->forwards.count > 0)
         note_dispatcher(db, d);
+}
+
+void describe_list(struct db *db, const struct events_filter *filter, struct description *d)
+{
+    struct db_rows *rows = NULL;
+
+    *d = (struct description){.of_forwards = true};
+    if (filter->state == NULL || !text_has_word(filter->state, "paused") ||
+        sql_query(db, SQL(description_paused_forwards, .endpoint = TEXT(filter->endpoint)),
+                  &rows) != ST_OK)
+        return;
+    for (int row = 0; row < db_rows_count(rows); row++)
+        add(d, false,
+            ADVICE("forward %s is paused, but its events keep their state, such as pending: to "
+                   "list them, run hookonce forward list --forward %s",
+                   "forward %s is paused, but its events keep their state, such as pending%.0s"),
+            db_value(rows, row, 0), db_value(rows, row, 0));
+    db_rows_free(rows);
 }
 
 void describe_review_replay(struct db *db, int64_t review, struct description *d)

@@ -85,3 +85,23 @@ SELECT coalesce(e.state, 'not stored'), count(*)
         WHERE (w.provider, w.endpoint, w.event_id) = (split_part(key, ' ', 1), split_part(key, ' ', 2), substring(key FROM '^[^ ]* [^ ]* (.*)'))
        OFFSET 0) AS e ON true
  GROUP BY 1 ORDER BY 2 DESC, 1
+
+-- name: description_error
+-- An error whose cause has the key $cause, from the first of the events $keys or of the messages $ids.
+SELECT last_error FROM unnest(($keys::text[])[:20]) AS key, LATERAL (
+       SELECT * FROM webhook_inbox
+        WHERE (provider, endpoint, event_id) = (split_part(key, ' ', 1), split_part(key, ' ', 2), substring(key FROM '^[^ ]* [^ ]* (.*)'))
+       OFFSET 0) AS receipt
+ WHERE $cause IN (:receipt_cause, :receipt_broad_cause)
+UNION ALL
+SELECT last_error FROM hookonce_queue
+ WHERE message_id = ANY (($ids::bigint[])[:20]) AND $cause IN (:message_cause, :message_broad_cause)
+LIMIT 1
+
+-- name: description_paused_forwards
+-- The first few paused forwards that have unsent events. All deliveries of a sink have one section, so one tells it.
+SELECT name FROM hookonce_sinks AS s, LATERAL (
+       SELECT (SELECT split_part(source_endpoint, '/', 1) FROM outbox WHERE id = message_id AND outbox.sink IS NOT NULL)
+         FROM hookonce_queue WHERE sink = split_part(s.name, '/', 1) LIMIT 1) AS first (section)
+ WHERE paused_at IS NOT NULL AND section = coalesce(split_part($endpoint, '/', 1), section)
+ ORDER BY 1 LIMIT 5

@@ -2,6 +2,7 @@
 #include "admin/events.h"
 
 #include "admin/events.sql.h"
+#include "admin/health.h"
 #include "admin/message_state.sql.h"
 #include "admin/sql_parts.sql.h"
 #include "common/clock.h"
@@ -259,7 +260,14 @@ enum status events_other_endpoints(struct db *db, const char *endpoint, struct d
     return sql_query(db, SQL(events_other_endpoints, .endpoint = TEXT(endpoint)), rows);
 }
 
-static const char running_sql[] = "SELECT running FROM webhook_worker_status WHERE queue = $1";
+/* Counts the queue's running processes, and its scheduled runs (health/background.sql) of the last
+ * $2 seconds. A cron job that calls /healthz serves both queues. */
+static const char running_sql[] =
+    "SELECT running + (SELECT count(*) FROM webhook_workers\n"
+    "                   WHERE (queue = $1 OR process = 'healthz')\n"
+    "                     AND NOT daemon AND process <> 'responder'\n"
+    "                     AND seen_at > now() - $2 * interval '1 second')\n"
+    "  FROM webhook_worker_status WHERE queue = $1";
 
 static bool none_running(struct db *db, const char *queue)
 {
@@ -267,6 +275,7 @@ static bool none_running(struct db *db, const char *queue)
     int64_t running;
 
     db_text(&params, queue);
+    db_int(&params, CRON_LATE_SECONDS);
     return db_count(db, running_sql, &params, &running) == ST_OK && running == 0;
 }
 

@@ -164,13 +164,31 @@ const struct view messages_view = {
 const struct view messages_forwards_view = {
     .columns = columns, .none = "no forwards", .spare = "|created|delivered to|"};
 
+static const struct view_column page_columns[] = {
+    {"key", "id", "message", VIEW_WORD},
+    {"event_type", "event_type", "type", VIEW_TEXT},
+    {messages_subject_sql, "aggregate_id", "aggregate", VIEW_TEXT},
+    {"state", "state", "state", VIEW_WORD},
+    {"attempts", "attempts", "att", VIEW_NUMBER},
+    {"greatest(extract(epoch FROM now() - created_at), 0)::bigint", "age_seconds", "age", VIEW_AGE},
+    {"array_to_string(delivered_to, ' ')", "delivered_to", "delivered to", VIEW_TEXT},
+    {"source_event_id", "source_event_id", NULL, VIEW_TEXT},
+    {"coalesce(last_error, :message_hold)", NULL, "last error", VIEW_LINE},
+    {0},
+};
+
+const struct view messages_page_view = {.columns = page_columns, .none = "no messages"};
+const struct view messages_forwards_page_view = {.columns = page_columns, .none = "no forwards"};
+
 static enum status list_among(struct db *db, const struct message_filter *filter,
-                              const struct sql_part *parts, struct db_rows **rows)
+                              const struct view *shown, const struct sql_part *parts,
+                              struct db_rows **rows)
 {
     struct view view = messages_view;
     struct query query;
     enum status status = query_init(&query, db, filter, NULL, NULL, parts);
 
+    view.columns = shown->columns;
     view.with = query.with;
     view.parts = query.parts;
     *rows = NULL;
@@ -182,11 +200,12 @@ static enum status list_among(struct db *db, const struct message_filter *filter
 
 /* Searches all unfinished messages only if the first ones do not fill the page, and the index of
  * attempted deliveries does not narrow the search. */
-enum status messages_list(struct db *db, const struct message_filter *filter, struct db_rows **rows)
+enum status messages_list(struct db *db, const struct message_filter *filter,
+                          const struct view *view, struct db_rows **rows)
 {
     if (filter->limit > 0 && !messages_resends(filter)) {
         int64_t few = 0;
-        enum status status = list_among(db, filter, first_messages, rows);
+        enum status status = list_among(db, filter, view, first_messages, rows);
 
         if (status != ST_OK || db_rows_count(*rows) == filter->limit)
             return status;
@@ -194,9 +213,10 @@ enum status messages_list(struct db *db, const struct message_filter *filter, st
         *rows = NULL;
         status = sql_count(db, SQL(attempted_few, .filters = bind_filter(filter)), &few);
         if (status != ST_OK || few != 0)
-            return status == ST_OK ? list_among(db, filter, attempted_messages, rows) : status;
+            return status == ST_OK ? list_among(db, filter, view, attempted_messages, rows)
+                                   : status;
     }
-    return list_among(db, filter, NULL, rows);
+    return list_among(db, filter, view, NULL, rows);
 }
 
 static const struct view_column delivery_columns[] = {

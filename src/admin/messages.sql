@@ -31,6 +31,12 @@
    FROM (SELECT q.sink, CASE WHEN messages.sink IS NOT NULL THEN source_endpoint END FROM hookonce_queue AS q
           WHERE message_id = messages.id) AS d (sink, endpoint), LATERAL :delivery_hold AS hold)
 
+-- name: messages_subject
+-- A column: what this row of "messages" is about. The aggregate of an unordered forward only repeats its event's id.
+CASE WHEN sink IS NOT NULL AND aggregate_id = concat(nullif(split_part(source_endpoint, '/', 2), '') || '/', 'event:', source_event_id)
+     THEN (SELECT :events_subject FROM (SELECT source_provider, source_endpoint, source_event_id) AS i (provider, endpoint, event_id))
+     ELSE aggregate_id END
+
 -- name: message_superseded
 -- with: message_list
 -- A part: the message "id" is a finished forward that must not be sent again, because it comes under latest and a newer

@@ -30,6 +30,12 @@ static const char failures_sql[] =
     "          FROM :open_failures AS failures\n"
     "         WHERE starts_with(event_id, $1) OR $1 IN (endpoint, event_type)) AS f";
 
+const char *search_word(const char *typed)
+{
+    return typed != NULL && typed[0] == '#' && typed[1] >= '0' && typed[1] <= '9' ? typed + 1
+                                                                                  : typed;
+}
+
 static enum status find_failures(struct db *db, const char *word, struct db_rows **json)
 {
     struct db_params params = {0};

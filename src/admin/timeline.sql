@@ -55,6 +55,12 @@
 -- A column: the failed attempts of the messages and forwards of the receipt i, as JSON.
 (SELECT :attempts_json FROM :timeline_messages AS m, LATERAL :attempts_of_message AS a)
 
+-- name: timeline_receiver
+-- with: timeline
+-- A part: what to call the forward "sink" of the receipt i. An endpoint's own forward has the endpoint's name, such as
+-- stripe, which people would take for the provider.
+CASE WHEN $for_json OR sink <> split_part(i.endpoint, '/', 1) THEN sink ELSE 'the application' END
+
 -- name: timeline_steps
 -- with: timeline
 -- A column: all that happened to the receipt i, in order of time, as JSON. In JSON output ($for_json) a step has no
@@ -71,12 +77,14 @@
          (SELECT ARRAY(SELECT invoice_id FROM ledger_entries WHERE event_id = i.event_id)) AS b (booked_for)
    WHERE :booked_by_receipt
 ), forwards AS (
-  SELECT * FROM hookonce_forwards WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)
+  SELECT *, :timeline_receiver AS receiver,
+         CASE WHEN $for_json THEN sink ELSE concat('the application', ' ' || nullif(sink, split_part(i.endpoint, '/', 1))) END AS application
+    FROM hookonce_forwards WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)
 ), messages AS (
   SELECT * FROM :timeline_messages AS m
 ), attempts AS (
-  SELECT a.*, CASE WHEN m.id IN (SELECT id FROM forwards) THEN 'forward' ELSE 'message ' || m.event_type END
-              || ' to ' || a.sink AS subject,
+  SELECT a.*, coalesce((SELECT 'forward to ' || receiver FROM forwards WHERE id = m.id),
+                       'message ' || m.event_type || ' to ' || a.sink) AS subject,
          nullif(concat_ws(', ', destination, 'status ' || status, duration_ms || ' ms'), '0 ms') AS detail
     FROM messages AS m, LATERAL :attempts_of_message AS a
 ), failures AS (
@@ -135,15 +143,16 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
                  ELSE format('%s is not sent yet%s', event_type, ': ' || last_error) END
           FROM messages LEFT JOIN last_failed USING (id) WHERE id NOT IN (SELECT id FROM forwards)
         UNION ALL
-        SELECT created_at, 4, NULL, format('forward to %s queued', sink) FROM forwards
+        SELECT created_at, 4, NULL, format('forward to %s queued', receiver) FROM forwards
         UNION ALL
         SELECT applied_at, 4.9, 'applied',
-               sink || CASE WHEN EXISTS (SELECT FROM hookonce_applied WHERE message = id) THEN ' committed hookonce_once'
-                            ELSE ' confirmed the key in Hookonce-Applied' END
+               application || CASE WHEN NOT $for_json THEN ' confirmed its commit'
+                                   WHEN EXISTS (SELECT FROM hookonce_applied WHERE message = id) THEN ' committed hookonce_once'
+                                   ELSE ' confirmed the key in Hookonce-Applied' END
           FROM forwards WHERE applied_at IS NOT NULL
         UNION ALL
         SELECT r.created_at, 5.1, 'contradiction',
-               format('%s marked the event as applied, but reported a failure or lost its response: review %s is open', f.sink, r.id)
+               format('%s marked the event as applied, but reported a failure or lost its response: review %s is open', application, r.id)
           FROM forwards AS f JOIN messages AS m USING (id), LATERAL (
                SELECT id, created_at FROM webhook_reviews
                 WHERE (provider, endpoint, event_id, reason) = ('outbox', f.sink, m.key, 'applied_with_error')
@@ -151,8 +160,8 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
         UNION ALL
         SELECT coalesce(nullif(finished_at, 'infinity'), failed_at, created_at),
                CASE WHEN isfinite(finished_at) OR state = 'resting' AND failed_at IS NOT NULL THEN 5 ELSE 7 END, state,
-               concat('forward to ', sink,
-                      CASE state WHEN 'processed' THEN ' delivered' WHEN 'ignored' THEN ' skipped'
+               concat(CASE WHEN state = 'processed' AND NOT $for_json THEN 'delivered to ' ELSE 'forward to ' END, receiver,
+                      CASE state WHEN 'processed' THEN CASE WHEN $for_json THEN ' delivered' END WHEN 'ignored' THEN ' skipped'
                                  WHEN 'working' THEN ' is being sent' WHEN 'resting' THEN ' is dead-lettered'
                                  WHEN 'failing' THEN CASE WHEN $for_json THEN ' is failing' ELSE ' is retrying' END
                                  ELSE CASE WHEN :forward_blocked THEN ' is blocked by an earlier event'
@@ -172,7 +181,7 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
         UNION ALL
         SELECT at, 4.2, 'attempt', format('%s: %s', subject, what), error, detail FROM folded WHERE subject IS NOT NULL
         UNION ALL
-        SELECT published_at, 4.8, 'response', format('forward to %s: attempt %s succeeded', sink, attempts), response,
+        SELECT published_at, 4.8, 'response', format('forward to %s: attempt %s succeeded', :timeline_receiver, attempts), response,
                concat_ws(', ', 'status ' || response_status, response_ms || ' ms')
           FROM messages WHERE response_ms IS NOT NULL AND last_error IS NULL AND NOT $for_json) AS steps,
        to_char(at AT TIME ZONE 'UTC', :iso_time_format) AS utc)

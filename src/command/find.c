@@ -11,7 +11,7 @@ static enum status find_check(struct command *c)
 
 static enum status find_run(struct command *c)
 {
-    const struct search_filter filter = {c->args[0], c->limit, c->offset, NULL};
+    const struct search_filter filter = {search_word(c->args[0]), c->limit, c->offset, NULL};
     struct db_rows *rows = NULL;
     enum status status;
 

@@ -1,3 +1,4 @@
+#include "admin/description.h"
 #include "admin/events.h"
 #include "cli/print.h"
 #include "common/clock.h"
@@ -26,6 +27,15 @@ static void show_progress(void *self, int64_t seconds)
     progress->shown = true;
 }
 
+static void print_notes(struct db *db, const struct events_filter *filter)
+{
+    struct description d;
+
+    describe_list(db, filter, &d);
+    for (int i = 0; i < d.count; i++)
+        (void)cmd_fail(ST_OK, "%s", d.notes[i].text);
+}
+
 static enum status list_run(struct command *c)
 {
     struct events_filter filter = filter_options_read(c);
@@ -44,8 +54,10 @@ static enum status list_run(struct command *c)
         status = events_list(c->db, &filter, &scan, &rows);
     if (progress.shown)
         fputs("\r\033[K", stderr);
-    if (status == ST_OK)
+    if (status == ST_OK) {
         view_print(c, &view, rows);
+        print_notes(c->db, &filter);
+    }
     db_rows_free(rows);
     return status;
 }

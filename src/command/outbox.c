@@ -234,12 +234,13 @@ static const struct cmd cmd_outbox_skip = {
 enum status outbox_list(struct command *c)
 {
     const struct message_filter filter = read_filter(c, c->limit, c->offset);
+    const struct view *view = filter.only_forwards ? &messages_forwards_view : &messages_view;
     struct db_rows *rows = NULL;
-    enum status status = messages_list(c->db, &filter, &rows);
+    enum status status = messages_list(c->db, &filter, view, &rows);
 
     (void)warn_unknown_sink(c, filter.sink);
     if (status == ST_OK)
-        view_print(c, filter.only_forwards ? &messages_forwards_view : &messages_view, rows);
+        view_print(c, view, rows);
     db_rows_free(rows);
     return status;
 }

@@ -227,7 +227,7 @@ static void print_figures(const struct health *health, const struct db_rows *typ
         s->hour_events + s->hour_duplicates == 0
             ? 0
             : 100.0 * (double)s->hour_duplicates / (double)(s->hour_events + s->hour_duplicates);
-    char age[TEXT_AGE_MAX];
+    char age[TEXT_AGE_MAX], cron[HEALTH_CRON_TEXT_MAX];
 
     printf("reviews     %8" PRId64 "   open: hookonce review\n", s->reviews);
     print_spools(&health->spools);
@@ -235,7 +235,7 @@ static void print_figures(const struct health *health, const struct db_rows *typ
     print_responders(health);
     printf("workers     %8" PRId64 "   ", s->workers);
     if (s->workers == 0)
-        puts("none running");
+        puts(health_has_cron(health) ? health_cron_text(health, cron) : "none running");
     else if (s->poll_seconds < 0)
         puts("last poll unknown: requires pg_read_all_stats");
     else

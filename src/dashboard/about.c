@@ -179,7 +179,7 @@ static enum status show_search(struct page *p, const char *word, int64_t until)
 
 enum status about_page(struct page *p)
 {
-    const char *word = fields_trim(&p->query, "id");
+    const char *word = search_word(fields_trim(&p->query, "id"));
     int64_t until;
     enum status status = fields_time(p->db, page_value(p, "before"), &until);
 

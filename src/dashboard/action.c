@@ -66,6 +66,8 @@ static void begin_confirmation(struct page *p, const struct description *d,
 
         if (value != NULL && text_has_word("since before", kept[i]))
             value = text_time(value, time);
+        if (strcmp(kept[i], "cause") == 0 && d->error[0] != '\0')
+            value = d->error;
         ui_fact(&p->html, strcmp(kept[i], "sink") == 0 ? page_terms(p)->sink : kept[i],
                 strcmp(kept[i], "state") == 0 ? ui_state_label(value) : value);
     }

@@ -75,17 +75,26 @@ void traffic_read(const struct health *health, const struct db_rows *rows, const
     }
 }
 
+/* Says what takes care of pending events. */
+static const char *background_note(const struct health *health, char note[HTML_PHRASE_MAX])
+{
+    bool forwards = conf_only_forwards(health->conf);
+    int64_t running = forwards ? health->queues.dispatchers : health->queues.workers;
+    char age[TEXT_AGE_MAX];
+
+    if (running == 0 && health_has_cron(health))
+        return html_phrase("cron ran @ ago", 0, text_age(health->now - health->cron.ran_at, age),
+                           note);
+    return html_phrase("# @{|s} running", running, forwards ? "dispatcher" : "worker", note);
+}
+
 void traffic_stats(struct buf *out, const struct health *health, const struct traffic *traffic)
 {
     char note[HTML_PHRASE_MAX];
 
     ui_stat_count(out, "Events, 24 h", traffic->events,
                   html_phrase("# duplicate{|s} suppressed", traffic->duplicates, NULL, note));
-    ui_stat_count(
-        out, "Pending events", traffic->pending,
-        conf_only_forwards(health->conf)
-            ? html_phrase("# dispatcher{|s} running", health->queues.dispatchers, NULL, note)
-            : html_phrase("# worker{|s} running", health->queues.workers, NULL, note));
+    ui_stat_count(out, "Pending events", traffic->pending, background_note(health, note));
     ui_stat_count(
         out, "Dead-lettered events", traffic->dead,
         traffic->retrying_forwards > 0

@@ -31,8 +31,8 @@ static const struct kind {
     {"attempt", .badge = "Failed", .tone = TONE_BAD},
     {"response", .badge = "Succeeded", .tone = TONE_GOOD},
     {"booked", "Same transaction as the receipt", "Committed", .tone = TONE_GOOD},
-    {"applied", "In the application's own transaction", "Applied once", TONE_GOOD, true},
-    {"contradiction", "Replay it, or resolve its review", "Needs review", TONE_WARN, true},
+    {"applied", "In the application's own transaction", "Applied once", .tone = TONE_GOOD},
+    {"contradiction", "Replay it, or resolve its review", "Needs review", .tone = TONE_WARN},
     {"published", NULL, "Delivered", TONE_GOOD, true},
     {"duplicate", "Acknowledged, and not applied again", "Duplicate", .tone = TONE_PLAIN},
     /* An event's words for these states are not a forward's, so only the step's text names them. */
@@ -191,10 +191,9 @@ static void add_queued(struct page *p, const struct shown *e)
 {
     ui_row(&p->html, TONE_PLAIN, NULL, "It is not finished yet");
     if (e->awaits_handler && events_lack_worker(p->db))
-        html_element(&p->html, "small", "No worker is running, so it waits for one, or for cron.");
+        html_element(&p->html, "small", "No worker is running, so it waits for one.");
     else if (!e->awaits_handler && events_lack_dispatcher(p->db))
-        html_element(&p->html, "small",
-                     "No dispatcher is running, so it waits for one, or for cron.");
+        html_element(&p->html, "small", "No dispatcher is running, so it waits for one.");
     ui_row_actions(&p->html);
     page_link_button(p, "event?id", column(e, TIMELINE_EVENT), "Refresh");
     ui_row_end(&p->html);

@@ -1,5 +1,6 @@
 #include "events.h"
 
+#include "admin/description.h"
 #include "admin/events.h"
 #include "common/clock.h"
 #include "common/text.h"
@@ -152,6 +153,15 @@ static void add_cursor_link(struct page *p, const char *text, int64_t until, con
     table_link(p, text, values, ARRAY_LEN(values));
 }
 
+static void add_notes(struct page *p, const struct events_filter *filter)
+{
+    struct description d;
+
+    describe_list(p->db, filter, &d);
+    for (int i = 0; i < d.count; i++)
+        ui_notice(&p->html, TONE_INFO, d.notes[i].text);
+}
+
 static enum status add_events(struct page *p, const struct events_filter *filter)
 {
     struct events_scan scan = {&events_cursor_view, TABLE_PAGE_ROWS, .budget_ms = BUDGET_MS};
@@ -160,6 +170,7 @@ static enum status add_events(struct page *p, const struct events_filter *filter
 
     if (status != ST_OK)
         return status;
+    add_notes(p, filter);
     ui_card(&p->html, NULL);
     if (db_rows_count(rows) == 0)
         add_none(p, filter->until, scan.reached);

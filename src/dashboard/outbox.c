@@ -163,7 +163,7 @@ static void add_resend(struct page *p)
 
 static const struct view *view_of(const struct page *p)
 {
-    return conf_only_forwards(p->conf) ? &messages_forwards_view : &messages_view;
+    return conf_only_forwards(p->conf) ? &messages_forwards_page_view : &messages_page_view;
 }
 
 #define UNSENT "waiting sending failing resting behind"
@@ -239,7 +239,7 @@ enum status outbox_page(struct page *p)
                                           .limit = TABLE_PAGE_ROWS,
                                           .offset = table_offset(p)};
     struct db_rows *rows;
-    enum status status = messages_list(p->db, &filter, &rows);
+    enum status status = messages_list(p->db, &filter, view_of(p), &rows);
 
     if (status != ST_OK)
         return status;

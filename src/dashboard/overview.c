@@ -176,7 +176,7 @@ enum status overview_render(struct page *p, const struct health *health)
     add_heading(p, &health->findings);
     add_verdict(p, health);
     findings_card(p, health, NULL);
-    page_spool(p);
+    page_spool(p, health->failure != ST_OK);
     if (health->failure != ST_OK)
         return ST_OK;
     status = add_traffic(p, health);

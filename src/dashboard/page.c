@@ -131,13 +131,16 @@ void page_link_button(struct page *p, const char *to, const char *value, const c
         add_link(p, " class=\"button\"", to, value, text);
 }
 
-void page_spool(struct page *p)
+void page_spool(struct page *p, bool even_if_empty)
 {
     char summary[SPOOL_SUMMARY_MAX];
     struct spool_health spools;
 
     spool_health_local(p->conf, &spools);
     if (spools.local.name == NULL)
+        return;
+    if (!even_if_empty && spools.local.usage.files == 0 &&
+        spool_state_level(&spools.local) == ST_OK)
         return;
     ui_card(&p->html, "Spool");
     buf_format(&p->html, "<p%s>",

@@ -76,7 +76,7 @@ void page_link(struct page *p, const char *to, const char *value, const char *te
 void page_link_button(struct page *p, const char *to, const char *value, const char *text);
 
 /* Adds the state of this host's spool, if there is one. Needs no database. */
-void page_spool(struct page *p);
+void page_spool(struct page *p, bool even_if_empty);
 
 /* Begins a form for an action (action.h). class is a CSS class, or "". */
 void page_form(struct page *p, const char *class);

@@ -124,7 +124,7 @@ static void show_failure(struct page *p, enum status status)
     buf_text(&p->html, "<pre>");
     html_text(&p->html, p->db == NULL ? "" : db_error_text(p->db));
     buf_text(&p->html, "</pre>\n<p>See <a href=\"./setup\">Setup</a> for what is missing.</p>\n");
-    page_spool(p);
+    page_spool(p, true);
 }
 
 static void show_page(struct visit *v)

@@ -300,7 +300,7 @@ enum status setup_page(struct page *p)
     page_begin(p, NULL, "Setup", 0);
     setup_checklist(p, &health);
     health_release(&health);
-    page_spool(p);
+    page_spool(p, true);
     if (p->db == NULL)
         return ST_OK;
     if (page_value(p, "all") != NULL) /* takes seconds with millions of events */

@@ -66,6 +66,8 @@ static struct style style_of(const struct view *view, int i)
         if (strcmp(styles[s].column, key) == 0)
             style = styles[s];
     }
+    /* A forward has one destination, which add_forward names. */
+    style.omitted |= view == &messages_forwards_page_view && strcmp(key, "delivered_to") == 0;
     if (style.title == NULL || column->title == NULL)
         style.title = style.omitted ? NULL : column->title;
     style.in_lead = style.in_lead && style.title != NULL && table_column(view, "event_type") >= 0;
@@ -150,7 +152,7 @@ static void add_content(struct page *p, const struct view *view, const struct db
 
     if (style.badge)
         ui_state(&p->html, value);
-    else if (view == &messages_forwards_view && style.by_source && source != NULL)
+    else if (view == &messages_forwards_page_view && style.by_source && source != NULL)
         add_forward(p, source, value);
     else if (to_source && source != NULL)
         page_link(p, "event?id", source, value);

@@ -47,6 +47,11 @@ static void evaluate_cron(struct health *h, const struct db_rows *rows)
                      health_cron_text(h, text));
 }
 
+bool health_has_cron(const struct health *health)
+{
+    return health->cron.ran_at != 0 && health->now - health->cron.ran_at < CRON_LATE_SECONDS;
+}
+
 const char *health_cron_text(const struct health *health, char out[HEALTH_CRON_TEXT_MAX])
 {
     const int64_t seconds = health->now - health->cron.ran_at;

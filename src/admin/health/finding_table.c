@@ -43,7 +43,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_CHECK_INCOMPLETE] = {"check_incomplete", "unchecked", NULL, REMEDY_DOCTOR,
                                   "connect to the primary, or promote this server"},
     [FINDING_RESPONDER_DOWN] = {"responder_down", "down", "inbox", REMEDY_DOCTOR,
-                                "start the web server, or hookonce-fcgi.socket"},
+                                "run the checks to see which service has stopped, and start it"},
     [FINDING_WORKER_DOWN] = {"worker_down", "down", "inbox", REMEDY_WORKER,
                              "start the worker's service, or replace it with a cron job"},
     [FINDING_DISPATCHER_DOWN] = {"dispatcher_down", "down", "outbox", REMEDY_DISPATCH,

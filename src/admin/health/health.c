@@ -143,16 +143,26 @@ static enum status load_responses(struct health *h, struct db *db)
 static enum status run_steps(struct health *h, struct db *db)
 {
     static enum status (*const steps[])(struct health *, struct db *) = {
-        load_session,        load_backlog,
-        load_queues,         load_sinks,
-        load_responses,      evaluate_installation,
-        evaluate_deliveries, evaluate_causes,
-        evaluate_queues,     evaluate_corrections,
-        evaluate_filters,    evaluate_paths,
-        evaluate_lapses,     evaluate_response_times,
-        evaluate_daemons,    evaluate_background,
-        evaluate_standby,    evaluate_purge,
-        evaluate_libraries,  evaluate_forward_status,
+        load_session,
+        load_backlog,
+        load_queues,
+        load_sinks,
+        load_responses,
+        evaluate_installation,
+        evaluate_deliveries,
+        evaluate_causes,
+        evaluate_background, /* loads h->cron */
+        evaluate_queues,
+        evaluate_corrections,
+        evaluate_filters,
+        evaluate_paths,
+        evaluate_lapses,
+        evaluate_response_times,
+        evaluate_daemons,
+        evaluate_standby,
+        evaluate_purge,
+        evaluate_libraries,
+        evaluate_forward_status,
     };
     static const struct db_limits limits = {.statement_ms = 60000, .trial = true};
     enum status status = db_begin(db, &limits);

@@ -203,8 +203,13 @@ static void evaluate_due_events(struct health *h)
                               .count = q->due,
                               .severity = severity_of_age(h, q->due_seconds),
                               .since = h->now - q->due_seconds};
+    char text[HEALTH_CRON_TEXT_MAX];
 
-    if (q->due > 0 && f.severity != SEVERITY_OK)
+    if (q->due == 0 || f.severity == SEVERITY_OK)
+        return;
+    if (q->workers == 0 && health_has_cron(h))
+        findings_add(&h->findings, &f, "events are due, and %s", health_cron_text(h, text));
+    else
         findings_add(&h->findings, &f, "events are due %s",
                      q->workers == 0 ? "and no worker is running" : "although a worker is running");
 }
@@ -329,7 +334,7 @@ static void evaluate_delay(struct health *h, const char *sink, struct sink_backl
         (delay_is_explained(h, late.severity) && (sink == NULL || has_own_cause(h, &late))))
         return;
     findings_add(&h->findings, &late, "%s are unsent%s", sink != NULL ? "forwards" : "messages",
-                 q->dispatchers == 0 ? " and no dispatcher is running" : "");
+                 q->dispatchers == 0 && !health_has_cron(h) ? " and no dispatcher is running" : "");
 }
 
 static void evaluate_outbox(struct health *h)

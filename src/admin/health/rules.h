@@ -8,8 +8,6 @@
 #include "admin/backlog.sql.h"
 #include "admin/health.h"
 
-enum { CRON_LATE_SECONDS = 4500 }; /* some hosts run cron jobs only hourly */
-
 /* Runs a query, which may refer to the parts of admin/sql.h. Findings point into its rows, so h
  * keeps them until health_release. */
 enum status health_query(struct health *h, struct db *db, const char *sql,

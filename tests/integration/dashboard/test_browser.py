@@ -201,7 +201,7 @@ class Dashboard(hook.Case):
             self.visit("")
             for name, steps, shown in (("found", [("[type=search]", "kim%d@example.org" % width), "Search"], event),
                                        ("delivered", [event, "Replay…", NOTE], "a replay may repeat it"),
-                                       ("warning", ["Replay event"], "this resends 1 delivered forward with a new Hookonce-Key"),
+                                       ("warning", ["Replay event"], "your application will process this event again"),
                                        ("queued", ["Confirm"], "No dispatcher is running")):
                 self.browser.look(width, False)
                 for step in steps:

@@ -1,6 +1,7 @@
 """An event's page and the lists offer the actions that can work in each state. An action returns to the event."""
 import json
 import pathlib
+import tempfile
 import urllib.parse
 
 import hook
@@ -35,7 +36,7 @@ class EventPage(Case):
         url = "event?id=" + urllib.parse.quote(ODD, safe="")
         question = self.post(note="no order", **self.buttons(url)["Replay event"])
         self.assertEqual((question.status, self.db.count("hookonce_actions", "who = 'anna'")), (409, 0))
-        self.assertIn("this resends 1 delivered forward with a new Hookonce-Key", " ".join(Page(question.body.decode()).notices))
+        self.assertIn("your application will process this event again", " ".join(Page(question.body.decode()).notices))
         self.assertIn(b"<h1>Confirmation needed</h1>", question.body)
         self.assertIn('href="./%s">Back to the event' % url, question.body.decode())
         done = self.post(**dict(Forms(question.body.decode()).buttons)["Confirm"])
@@ -47,9 +48,10 @@ class EventPage(Case):
     @hook.long
     def test_a_replay_reaches_the_application_under_a_new_key(self):
         self.forward("evt_1")
+        self.db.sql("DELETE FROM webhook_workers")  # that run would pass for cron
         self.assertEqual(self.buttons("event?id=evt_1", who="carl"), {})
         page = self.do(yes="1", note="x", **self.buttons("event?id=evt_1")["Replay event"])
-        self.assertLessEqual({"Pending", "No dispatcher is running, so it waits for one, or for cron."}, set(page.texts))
+        self.assertLessEqual({"Pending", "No dispatcher is running, so it waits for one."}, set(page.texts))
         self.forward()
         self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.app.requests}), 2)
 
@@ -58,7 +60,7 @@ class EventPage(Case):
         self.configure()
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
         self.db.sql("DELETE FROM outbox; DELETE FROM ledger_entries")
-        self.assertIn("No worker is running, so it waits for one, or for cron.", self.do(note="x", **self.buttons("event?id=evt_1")["Replay event"]).texts)
+        self.assertIn("No worker is running, so it waits for one.", self.do(note="x", **self.buttons("event?id=evt_1")["Replay event"]).texts)
         self.cli("worker", "--drain")
         self.assertEqual(self.db.count("ledger_entries"), 1)
 
@@ -125,7 +127,9 @@ class Words(Case):
             self.assertRegex(self.cli("forward", "list", "--state", state)[0], r" delivered +1 ")
         self.assertEqual(json.loads(self.cli("forward", "list", "--state", "delivered", "--json")[0])[0]["state"], "published")
         timeline = " ".join(self.page("event?id=evt_1").texts).partition("Timeline")[2].partition("If its effect")[0]
-        self.assertRegex(timeline, "forward to shop delivered")
+        self.assertIn("delivered to the application, attempt 1", timeline)
+        self.assertNotIn("shop", timeline)  # the endpoint's name is often the provider's
+        self.assertIn("forward to shop delivered, attempt 1", [step["what"] for step in json.loads(self.cli("show", "evt_1", "--json")[0])[0]["story"]])
         self.assertNotRegex(timeline, "(?i)published|processed")
 
     @hook.long
@@ -137,3 +141,54 @@ class Words(Case):
         self.assertNotRegex("\n".join(overview), "(?im)^failed$|nothing to retry")
         self.assertIn("and 2 forwards retrying", self.page("endpoint?name=shop").texts)
         self.assertNotRegex(" ".join(self.page("endpoint?name=quiet").texts), "retrying")
+
+    @hook.long
+    def test_only_a_site_without_cron_is_told_that_nothing_runs(self):
+        self.forward("evt_1", status=500, options=["--max-attempts", "1"])
+        self.dead_events("a")
+        self.cli("worker", "--drain")
+
+        def told():
+            return ["".join(self.cli("retry", "evt_1", "--dry-run")), "".join(self.cli("retry", "a", "--dry-run")), self.cli("status")[0],
+                    " ".join(self.page("").texts), " ".join(self.do(deed="retry-all", endpoint="shop").texts)]
+        self.assertNotRegex("\n".join(told()), "running")
+        self.assertRegex(" ".join(self.page("").texts), r"cron ran \w.* ago")
+        self.db.sql("UPDATE webhook_workers SET seen_at = now() - interval '2 hours'")
+        for text in told():
+            self.assertRegex(text, "(no (worker|dispatcher) is|none|0 workers) running")
+
+    @hook.long
+    def test_a_confirmation_shows_the_error_of_its_cause(self):
+        self.forward("evt_1", status=500, options=["--max-attempts", "1"])
+        self.dead_events("a")
+        causes = {finding["error"]: finding["command"].split("--cause ")[1].split()[0] for finding in json.loads(self.cli("causes", "--json")[0])
+                  if "--cause" in finding["command"]}
+        for action, error in ("retry-all", "P0001 broken"), ("retry-all", "HTTP 500"), ("send-all", "HTTP 500"):
+            texts = self.do(deed=action, cause=causes[error]).texts
+            self.assertEqual((error in texts, causes[error] in texts), (True, False), texts)
+
+    def test_a_forward_has_the_subject_of_its_event(self):
+        self.write(pathlib.Path(self.conf).read_text().partition("[sink crm]")[0])
+        self.assertAnswer(self.cgi(hook.event("evt_1", "order.paid", {"customer": "cus_1"})), 200, "accepted")
+        texts = self.page("outbox").texts
+        self.assertIn("cus_1", texts)
+        self.assertNotRegex(" ".join(texts), "(?i)event:|delivered to")
+
+    def test_a_number_is_found_with_its_sign(self):
+        self.assertAnswer(self.cgi(hook.event("evt_1", "order.paid", {"order": 10088})), 200, "accepted")
+        self.assertIn("evt_1", self.page("about?id=%2310088").texts)
+        self.assertIn("evt_1", self.cli("export", "--search", "#10088")[0])
+
+    def test_the_list_of_paused_events_names_a_paused_forward(self):
+        self.assertAnswer(self.cgi(hook.event("evt_1", "order.paid", {})), 200, "accepted")
+        self.assertEqual(self.cli("list", "--state", "paused")[1].count("forward shop"), 0)
+        self.cli("forward", "pause", "shop")
+        advice = self.cli("list", "--state", "paused")[1].partition("run hookonce ")[2]
+        self.assertIn("evt_1", self.cli(*advice.split())[0])
+        self.assertRegex(self.cli("list", "--state", "pending")[0], "evt_1")
+        self.assertRegex(" ".join(self.page("events?state=paused").notices), "^forward shop is paused, .*pending$")
+
+    def test_the_overview_has_no_card_for_an_empty_spool(self):
+        with tempfile.TemporaryDirectory() as spool:
+            self.configure(top="spool = " + spool)
+            self.assertEqual(["Spool" in self.page(to).texts for to in ("", "setup")], [False, True])

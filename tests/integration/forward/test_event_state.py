@@ -74,7 +74,7 @@ class Actions(Case):
         self.assertEqual(self.attempt(), ["/app"])
         self.cli("worker", "--drain")
         self.assertState("processed")
-        self.assertRegex(self.says("show", "evt_1"), "(?s)forward to app queued.*obsolete.*forward to app delivered")
+        self.assertRegex(self.says("show", "evt_1"), "(?s)forward to app queued.*obsolete.*delivered to app")
 
     def test_outbox_retry_is_in_the_timeline(self):
         self.forward()
@@ -86,8 +86,8 @@ class Actions(Case):
         self.cli("outbox", "retry", "--yes")
         self.attempt()
         shown = self.says("show", "evt_1")
-        self.assertRegex(shown, r"(?s)attempt 1 failed.*sent again by \w+\n.*forward to app delivered")
-        delivered, = re.findall(r"(?m)^ *(.*?) +forward to app delivered", shown)
+        self.assertRegex(shown, r"(?s)attempt 1 failed.*sent again by \w+\n.*delivered to app")
+        delivered, = re.findall(r"(?m)^ *(.*?) +delivered to app", shown)
         self.assertRegex(shown, r"(?m)^processed +" + re.escape(delivered))
 
     @hook.long
@@ -129,7 +129,7 @@ class Actions(Case):
         for sink, warning, sent in ("app", "will not be sent again", []), ("crm", "may repeat the effect", ["/crm"]):
             self.assertIn(warning, self.says("outbox", "replay", "--sink", sink, "--since", "1h", "--yes"))
             self.assertEqual(self.attempt(), sent)
-        self.assertRegex(self.says("replay", "evt_1", code=1), "(?s)deletes any hookonce_once mark.*Continue")
+        self.assertRegex(self.says("replay", "evt_1", code=1), "(?s)will process this event again.*is doubled.*Continue")
         for more, expected in (["--handler-only"], (1, 2, [])), ([], (0, 3, ["/app", "/crm"])):
             self.assertIn("1 requeued", self.says("replay", "evt_1", "--yes", *more))
             sent = self.attempt()

@@ -84,7 +84,7 @@ class Keys(Marks):
         self.assertEqual((second.get_all("Hookonce-Key"), second["Hookonce_Key"], self.state()), ([key], None, "processed"))
         self.assertIn("same key", self.says("outbox", "replay", self.db.one("SELECT idempotency_key FROM outbox"), "--yes"))
         self.assertEqual(self.keys(), [key])
-        self.assertIn("app confirmed the key", self.cli("show", "evt_1"))
+        self.assertIn("the application app confirmed its commit", self.cli("show", "evt_1"))
         self.assertEqual(self.db.count("hookonce_forwards", "applied_at IS NOT NULL"), 1)
         self.cli("retry", "--processed", "evt_1", "--yes")
         self.assertEqual(self.db.count("hookonce_forwards", "applied_at IS NOT NULL"), 0)

@@ -15,6 +15,18 @@ class MissingPrograms(health_case.Case):
         self.assertNotIn("worker", finding["advice"])
         self.assertRegex(self.run_("doctor").stdout, "dispatchers +none running")
 
+    @hook.long
+    def test_overdue_work_beside_cron(self):
+        self.configure("mode = async\n" + self.sink)
+        self.pay()
+        self.ok("worker", "--drain")
+        self.pay()
+        self.db.sql("UPDATE webhook_inbox SET available_at = now() - interval '1 hour';"
+                    "INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, created_at) VALUES ('a', 'a', 'A', '{}', now() - interval '1 hour')")
+        errors = {finding["code"]: finding["error"] for finding in self.findings()}
+        self.assertRegex(errors["events_overdue"], "^events are due, and the last scheduled run was .* ago$")
+        self.assertEqual(errors["messages_overdue"], "messages are unsent")
+
     def test_a_spooling_sync_endpoint_needs_a_worker(self):
         self.configure(top=self.spool)
         self.assertNotRegex(self.run_("doctor").stdout, "workers +none running")
