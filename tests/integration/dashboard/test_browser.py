@@ -202,7 +202,7 @@ class Dashboard(hook.Case):
             for name, steps, shown in (("found", [("[type=search]", "kim%d@example.org" % width), "Search"], event),
                                        ("delivered", [event, "Replay…", NOTE], "a replay may repeat it"),
                                        ("warning", ["Replay event"], "your application will process this event again"),
-                                       ("queued", ["Confirm"], "No dispatcher is running")):
+                                       ("queued", ["Confirm"], "It is not finished yet")):
                 self.browser.look(width, False)
                 for step in steps:
                     self.browser.operate(step)
