@@ -62,7 +62,7 @@ MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man
 	src/man/hookonce-cluster.8
 PRESETS = $(addsuffix .conf,$(sort $(basename $(wildcard src/conf/presets/*.conf))))
 SAMPLES = $(sort $(wildcard src/command/send/samples/*.txt))
-MIGRATIONS = $(sort $(wildcard db/0*.sql))
+MIGRATIONS = $(sort $(wildcard db/migrations/0*.sql))
 
 # Debian's packages, by what uses them. git and libinih-dev build earlier releases for the upgrade tests.
 BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev
@@ -153,10 +153,10 @@ $(B)/samples.c: src/command/send/sample_table.awk src/command/send/samples $(SAM
 $(B)/migrations.o $(B)/presets.o $(B)/samples.o: %.o: %.c
 	$(CC) $(ALL_CPPFLAGS) -iquote src $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -c -o $@ $<
 
-# The numbered files of db/ as C strings.
+# The migrations as C strings.
 $(B)/migrations.c: $(MIGRATIONS) Makefile | $(B)
 	{ echo '#include "admin/schema.h"'; echo 'const struct migration migrations[] = {'; \
-	for f in $(MIGRATIONS); do n=$${f#db/}; \
+	for f in $(MIGRATIONS); do n=$${f##*/}; \
 		echo "    {1$${n%%_*} - 1000, \"$$n\","; $(C_STRING) $$f; echo "    },"; done; \
 	echo '};'; echo 'const size_t migrations_count = ARRAY_LEN(migrations);'; } > $@
 
@@ -181,8 +181,8 @@ $(B)/sdk/complete: $(SDK_SOURCES) LICENSE
 	@touch $@
 
 .PHONY: schema
-schema: ## regenerate db/schema.sql and src/admin/schema_objects.sql from a migrated database
-	@python3 -B tests/tools/schema_sql.py
+schema: ## regenerate src/admin/schema_objects.sql from the migrations
+	@python3 -B tests/tools/schema_objects.py
 
 .PHONY: docs
 docs: all ## regenerate the provider lists in src/doc
@@ -470,7 +470,7 @@ check-paths:
 	@+$(SUBMAKE) B=build-paths CC=gcc OPT='-O1 -fanalyzer' all
 
 # What is installed, as MODE:FILE:PLACE. Programs are copied; texts, which name /usr/local, get the folders' real names.
-# httpd-conf is installed flat, without packaging/; REAL_NAMES adjusts the paths in the guides.
+# httpd-conf is installed flat, without packaging/, and the migrations directly in db/; REAL_NAMES adjusts the paths in the guides.
 UNITS = $(wildcard $(addprefix httpd-conf/systemd/*.,service socket timer target))
 CONF_FILES = $(wildcard httpd-conf/*.* httpd-conf/systemd/* httpd-conf/monitoring/*)
 EXAMPLES = $(sort $(shell find src/doc/examples -type f ! -name '*.pyc'))
@@ -488,6 +488,7 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	$(foreach f,$(call sdk_files,packages),644:$(f):$(SDKDIR)/$(notdir $(f))) \
 	$(foreach f,$(MAN),644:$(f):$(MANDIR)/man$(subst .,,$(suffix $(f)))/$(notdir $(f))) \
 	$(foreach f,$(wildcard db/*.sql db/examples/*.sql) db/README.md,644:$(f):$(DOCDIR)/$(f)) \
+	$(foreach f,$(MIGRATIONS),644:$(f):$(DOCDIR)/db/$(notdir $(f))) \
 	755:db/examples/mail.py:$(DOCDIR)/db/examples/mail.py \
 	$(foreach f,$(CONF_FILES),644:$(f):$(DOCDIR)/httpd-conf/$(notdir $(f))) \
 	755:httpd-conf/spawn-fcgi.sh:$(FCGIDIR)/spawn-fcgi.sh \

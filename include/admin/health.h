@@ -114,7 +114,7 @@ struct health {
         bool payloads;
         bool purges;     /* payloads, the outbox and the audit log */
         bool conditions; /* all that is needed to evaluate a sink's "when" */
-        /* The objects of db/030_corrections.sql. */
+        /* The objects of db/migrations/030_corrections.sql. */
         enum { READABLE_MISSING, READABLE_DENIED, READABLE_YES } corrections;
     } readable;
     struct db_rows *results[HEALTH_RESULTS_MAX]; /* own the texts that the members above point to */

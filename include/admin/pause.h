@@ -1,4 +1,4 @@
-/* pause.h: pauses and resumes endpoints. A trigger holds their events (db/021_pauses.sql). Both
+/* pause.h: pauses and resumes endpoints. The trigger hookonce_hold holds their events. Both
  * changes take several transactions; one that was interrupted is completed by calling it again. No
  * transaction may be open on entry. */
 #ifndef HOOKONCE_ADMIN_PAUSE_H

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A numbered file of db/, built into the program (build/migrations.c). */
+/* A numbered file of db/migrations, built into the program (build/migrations.c). */
 struct migration {
     int version;
     const char *name; /* "001_inbox.sql" */

@@ -1,5 +1,5 @@
 /* variants.h: lists and applies variants: bodies that arrived under the key of a different
- * body (db/013_variants.sql). */
+ * body (db/schema.sql). */
 #ifndef HOOKONCE_VARIANTS_H
 #define HOOKONCE_VARIANTS_H
 

@@ -8,7 +8,7 @@
 coalesce(idempotency_key, 'outbox:' || id)
 
 -- name: message_redacted
--- The payload was purged or erased. Rows from before db/016_sinks.sql show this only by an empty payload.
+-- The payload was purged or erased. Rows from before db/migrations/016_sinks.sql show this only by an empty payload.
 coalesce(redacted, isfinite(published_at) AND payload = '{}', false)
 
 -- name: finished_state

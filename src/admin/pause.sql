@@ -1,4 +1,4 @@
--- The statements of pause.c. The trigger hookonce_hold (db/021_pauses.sql) holds a receipt of a paused endpoint by
+-- The statements of pause.c. The trigger hookonce_hold (db/schema.sql) holds a receipt of a paused endpoint by
 -- setting available_at to 61400000 hours after its arrival, which is beyond the year 9000.
 
 -- set: pause $endpoint

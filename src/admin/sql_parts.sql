@@ -62,7 +62,7 @@ CASE WHEN processed_at IS NOT NULL THEN coalesce(outcome, 'processed')
 (processed_at IS NULL AND :receipt_state IN ('failing', 'resting'))
 
 -- name: receipt_held
--- A pause holds the receipt, by moving available_at beyond the year 9000 (db/021_pauses.sql).
+-- A pause holds the receipt, by moving available_at beyond the year 9000 (db/migrations/021_pauses.sql).
 (processed_at IS NULL AND available_at >= '9000-01-01' AND available_at < 'infinity')
 
 -- name: receipt_redacted

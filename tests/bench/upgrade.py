@@ -47,7 +47,7 @@ def add_events(db, first, last, finished):
 
 def rehearse(db):
     """Runs the migration and rolls it back. On a busy machine, its CPU time says more than its duration."""
-    backend, text = [int(db.one("SELECT pg_backend_pid()"))], pathlib.Path(hook.ROOT, "db/045_delivery_states.sql").read_text()
+    backend, text = [int(db.one("SELECT pg_backend_pid()"))], pathlib.Path(hook.ROOT, "db/migrations/045_delivery_states.sql").read_text()
     db.sql("BEGIN")
     began, used = time.monotonic(), cpu(backend)
     db.sql(text)

@@ -14,7 +14,7 @@ trap 'tests/tools/cluster.sh remove "$own/pg"; rm -rf "$own"; rmdir var 2>/dev/n
 trap 'exit 130' INT TERM HUP
 DATABASE_URL=$(tests/tools/cluster.sh start "$own/pg")
 export DATABASE_URL
-for f in db/0*.sql; do
+for f in db/migrations/0*.sql; do
     psql -X -q -1 -v ON_ERROR_STOP=1 -d "$DATABASE_URL" -f "$f"
 done
 [ $# -gt 0 ] || set -- $(cd tests/fuzz && ls *.c | sed 's/\.c$//' | grep -v input)

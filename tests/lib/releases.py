@@ -72,7 +72,7 @@ NEVER_SET = "never set"
 
 def migrations(version):
     """The SQL that creates a schema version."""
-    return "".join(path.read_text() for path in sorted(pathlib.Path(hook.ROOT).glob("db/0*.sql"))[:version])
+    return "".join(path.read_text() for path in sorted(pathlib.Path(hook.ROOT).glob("db/migrations/0*.sql"))[:version])
 
 
 def database(case, version):

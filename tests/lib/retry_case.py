@@ -21,7 +21,7 @@ class Case(spool_case.Case):
     def use_schema(self, version):
         self.db = hook.Database(migrate=False)
         self.addCleanup(self.db.close)
-        for file in sorted(pathlib.Path(hook.ROOT, "db").glob("0*.sql"))[:version]:
+        for file in sorted(pathlib.Path(hook.ROOT, "db/migrations").glob("0*.sql"))[:version]:
             self.db.sql(file.read_text())
         self.db.sql(spool_case.EFFECTS)
         self.bind()

@@ -114,7 +114,7 @@ def keeps_parameters(name, text):
 
 def replaced_by(name, old):
     """The later migration that replaces or drops the function in which an edit lies, which then has no effect."""
-    texts = {path: (pathlib.Path(ROOT) / path).read_text() for path in sorted(glob.glob("db/0*.sql", root_dir=ROOT))}
+    texts = {path: (pathlib.Path(ROOT) / path).read_text() for path in sorted(glob.glob("db/migrations/0*.sql", root_dir=ROOT))}
     head = texts[name].partition(old)[0] if name in texts else ""
     if head.count("$$") % 2 == 0:
         return None

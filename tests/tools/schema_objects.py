@@ -1,11 +1,15 @@
-"""Generates src/admin/schema_objects.sql, the list of objects that repair and health compare a schema with.
+"""make schema: generates src/admin/schema_objects.sql, the list of objects that repair and health compare a schema with.
 
 Runs the migrations one statement at a time, and reads the catalogue after each. PostgreSQL therefore decides what a
 statement creates, changes or drops. The list refers to statements by number, and never repeats a definition.
 """
 import collections
 import json
+import os
 import re
+import subprocess
+import sys
+import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -183,7 +187,7 @@ def rows(history):
 
 
 def migrations():
-    return {int(path.name[:3]): path.read_text() for path in sorted(ROOT.glob("db/0*.sql"))}
+    return {int(path.name[:3]): path.read_text() for path in sorted(ROOT.glob("db/migrations/0*.sql"))}
 
 
 def generate(sql, texts=None):
@@ -193,3 +197,25 @@ def generate(sql, texts=None):
         history.migrate(version, text)
     first, *others = rows(history)
     return HEAD + ",\n".join([first.replace("}'", "}'::text[]"), *others]) + "\n)\n"
+
+
+def main():
+    sys.path.insert(0, str(ROOT / "tests/lib"))
+    import postgres
+
+    cluster = ROOT / "tests/tools/cluster.sh"
+    directory = tempfile.mkdtemp(prefix="hookschema")
+    os.chmod(directory, 0o755)
+    try:
+        url = subprocess.run([cluster, "start", directory], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+        sql = postgres.Session(url).run
+        sql("SET client_min_messages = warning")
+        PATH.write_text(generate(sql))
+    except (MigrationError, postgres.Refused) as error:
+        sys.exit(str(error))
+    finally:
+        subprocess.run([cluster, "remove", directory], check=True)
+
+
+if __name__ == "__main__":
+    main()

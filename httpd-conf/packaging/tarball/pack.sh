@@ -48,8 +48,11 @@ for file in hookonce.fcgi hookonce/hookonce-page.cgi; do # for hookonce/cron
     sha1sum <"$home/public_html/cgi-bin/$file"
 done | put 644 /dev/stdin hookonce/checksums
 put 644 LICENSE hookonce/licences/hookonce
-for file in db/0*.sql "$dir"/inside/licences/*; do
-    put 644 "$file" "hookonce/$(basename "$(dirname "$file")")/${file##*/}"
+for file in "$dir"/inside/licences/*; do
+    put 644 "$file" "hookonce/licences/${file##*/}"
+done
+for file in db/migrations/*.sql; do
+    put 644 "$file" "hookonce/db/${file##*/}"
 done
 for file in db/schema.sql db/roles.sql db/examples/*.* httpd-conf/crontab.example; do
     put 644 "$file" "hookonce/$file"

@@ -92,10 +92,10 @@ class Commands(hook.Case):
         self.assertEqual(code, 0)
         self.assertRegex(out, r"^applied (\d+) of \1 migrations")
         self.assertEqual(run("migrate", "--database", one.url)[1][:13], "nothing to do")
-        for file in sorted(os.listdir(os.path.join(hook.ROOT, "db"))):
+        for file in sorted(os.listdir(os.path.join(hook.ROOT, "db/migrations"))):
             if file[0].isdigit():
                 subprocess.run(["psql", "-q", "-X", "-1", "-v", "ON_ERROR_STOP=1", "-d", two.url, "-f",
-                                os.path.join(hook.ROOT, "db", file)], check=True)
+                                os.path.join(hook.ROOT, "db/migrations", file)], check=True)
         self.assertEqual(run("migrate", "--database", two.url)[1][:13], "nothing to do")
         shape = ("SELECT table_name, column_name, data_type, is_nullable, column_default FROM"
                  " information_schema.columns WHERE table_schema = 'public' ORDER BY 1, 2")

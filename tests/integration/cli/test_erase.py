@@ -249,7 +249,7 @@ class Erasing(Case):
     def test_rows_of_schema_12(self):
         self.db = hook.Database(migrate=False)
         self.addCleanup(self.db.close)
-        for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[:12]:
+        for path in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[:12]:
             hook.psql(self.db.url, "BEGIN;\n\\i '%s'\nCOMMIT" % path)
         self.receipt("e", {"to": KIM})
         self.message("webhook:e:a", {"a": 1}, published_at=None)

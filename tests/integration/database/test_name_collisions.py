@@ -22,9 +22,9 @@ MAKE = "CREATE TABLE IF NOT EXISTS schema_migrations (%s); %s"
 
 def version_8():
     """What makes the tables as they were at version 8."""
-    for name in sorted(os.listdir(os.path.join(hook.ROOT, "db"))):
+    for name in sorted(os.listdir(os.path.join(hook.ROOT, "db/migrations"))):
         if "001" <= name < "009":
-            with open(os.path.join(hook.ROOT, "db", name)) as f:
+            with open(os.path.join(hook.ROOT, "db/migrations", name)) as f:
                 yield f.read()
     yield """ALTER TABLE hookonce_versions RENAME TO schema_migrations;
              ALTER INDEX hookonce_versions_pkey RENAME TO schema_migrations_pkey;"""

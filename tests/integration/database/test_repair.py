@@ -10,7 +10,7 @@ import postgres
 import releases
 
 STUB = "CREATE OR REPLACE FUNCTION hookonce_once(sink text, event_id text) RETURNS boolean LANGUAGE sql AS 'SELECT true'"
-NEWEST = max(int(name[:3]) for name in os.listdir(os.path.join(hook.ROOT, "db")) if name[0] == "0")
+NEWEST = max(int(name[:3]) for name in os.listdir(os.path.join(hook.ROOT, "db/migrations")))
 
 
 def for_each(statement, query):

@@ -1,4 +1,4 @@
-"""db/schema.sql and the list of objects describe what the migrations create. make schema regenerates both."""
+"""db/schema.sql, which is written by hand, and the list of objects of make schema describe what the migrations create."""
 import os
 import re
 import runpy
@@ -6,7 +6,6 @@ import types
 
 import hook
 
-generator = types.SimpleNamespace(**runpy.run_path(os.path.join(hook.TESTS, "tools/schema_sql.py")))
 objects = types.SimpleNamespace(**runpy.run_path(os.path.join(hook.TESTS, "tools/schema_objects.py")))
 
 # Both databases are on one server, so it does not matter how a version of PostgreSQL prints these.
@@ -27,9 +26,16 @@ CATALOGUE = {
     "versions": "SELECT version, name FROM hookonce_versions",
 }
 
+# Columns with these names need no comment.
+OBVIOUS = {"id", "provider", "endpoint", "event_id", "event_type", "created_at", "updated_at", "received_at"}
 
-def comments(text):
-    return re.findall(r"^ *--.*", text, re.M)
+
+def uncommented(text):
+    """The objects and columns that have no comment on the line above them."""
+    missing = re.findall(r"^(?!--).*\n(?=(CREATE .*))", text, re.M)
+    for table, body in re.findall(r"^CREATE TABLE (\w+) \((.*?)^\)", text, re.M | re.S):
+        missing += [table + "." + name for name in re.findall(r'^(?! *--).*\n(?=    "?([a-z_]+)"? )', body, re.M) if name not in OBVIOUS]
+    return missing
 
 
 class SchemaSql(hook.Case):
@@ -48,16 +54,12 @@ class SchemaSql(hook.Case):
         for name, query in CATALOGUE.items():
             with self.subTest(name):
                 self.assertTrue(self.db.sql(query))
-                self.assertEqual(sorted(loaded.sql(query)), sorted(self.db.sql(query)), "run make schema")
-        self.assertEqual(comments(self.text), comments(generator.generate(self.db.sql)), "run make schema")
+                self.assertEqual(sorted(loaded.sql(query)), sorted(self.db.sql(query)), "db/schema.sql (-) differs from the migrations (+)")
 
-    def test_every_object_needs_a_place_and_a_comment(self):
-        self.db.sql("CREATE TABLE extra (); ALTER TABLE outbox ADD extra int; DROP VIEW hookonce_reviews;"
-                    "CREATE FUNCTION extra() RETURNS void LANGUAGE sql AS ''")
-        with self.assertRaises(generator.OutlineError) as raised:
-            generator.generate(self.db.sql, generator.OUTLINE.read_text() + "function extra\n")
-        self.assertEqual(re.findall(r": (.*)", str(raised.exception)), [
-            "table extra has no place", "view hookonce_reviews does not exist", "function extra has no comment", "column outbox.extra has no comment"])
+    def test_every_object_and_column_has_a_comment(self):
+        self.assertEqual(uncommented(self.text), [])
+        self.assertEqual(uncommented("-- Why.\nCREATE TABLE t (\n    id int,\n    -- Why.\n    a int,\n    b int\n);\n\nCREATE VIEW v AS TABLE t;\n"),
+                         ["CREATE VIEW v AS TABLE t;", "t.b"])
 
 
 class ObjectList(hook.Case):

@@ -46,6 +46,7 @@ class Install(unittest.TestCase):
             make("install", "PREFIX=/opt/hooks", "FCGIDIR=/srv/fcgi", "DESTDIR=" + root)
             self.assertEqual(guides.shipping_errors(root + "/opt/hooks/share/doc/hookonce"), [])
             installed = tree(root)
+            self.assertIn("opt/hooks/share/doc/hookonce/db/001_inbox.sql", installed)
             self.assertEqual(installed["srv/fcgi/hookonce.fcgi"][0], 0o755)
             self.assertEqual([path for path in COPIED if "opt/hooks/share/doc/hookonce/guides/examples/" + path not in installed], [])
             self.assertEqual(sorted(path.rsplit(".")[-1] for path in installed if path.startswith("opt/hooks/share/hookonce/sdk/")),

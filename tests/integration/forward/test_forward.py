@@ -117,7 +117,7 @@ class Paths(Forward, ListCase):
         self.addCleanup(self.db.close)
         self.forward()
         r = self.responder()
-        for version, path in enumerate(sorted(glob.glob(hook.ROOT + "/db/0*.sql")), 1):
+        for version, path in enumerate(sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql")), 1):
             with open(path) as f:
                 self.db.sql(f.read())
             if version in (12, 18, 23):

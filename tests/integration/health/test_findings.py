@@ -182,7 +182,7 @@ def check_incomplete(t):
 @scenario
 def schema_outdated(t):
     old = t.empty_database()
-    for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[:12]:
+    for path in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[:12]:
         with open(path) as f:
             old.sql(f.read())
     t.configure(database=old.url)

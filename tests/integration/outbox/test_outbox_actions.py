@@ -18,7 +18,7 @@ class Outbox(Dispatch):
     def use_schema_12(self):
         self.db = hook.Database(migrate=False)
         self.addCleanup(self.db.close)
-        for name in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[:12]:
+        for name in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[:12]:
             with open(name) as f:
                 self.db.sql(f.read())
         self.configure(out=["type = stdout"])

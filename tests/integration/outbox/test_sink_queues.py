@@ -222,7 +222,7 @@ class EarlierRelease(Queues):
     def test_schema_12(self):
         self.db = hook.Database(migrate=False)
         self.addCleanup(self.db.close)
-        for name in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[:12]:
+        for name in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[:12]:
             with open(name) as f:
                 self.db.sql(f.read())
         good, bad = self.receiver(), self.receiver(lambda request: 500 if len(bad.requests) == 2 else 200)

@@ -254,7 +254,7 @@ class Replay(Case):
         """Until migrate, files stay in new/ and counts in memory. Then the same process catches up."""
         old = hook.Database(migrate=False)
         self.addCleanup(old.close)
-        for name in sorted(os.listdir(hook.ROOT + "/db"))[:12]:
+        for name in sorted(os.listdir(hook.ROOT + "/db/migrations"))[:12]:
             hook.psql(old.url, "BEGIN;\n\\i '%s/db/%s'\nCOMMIT" % (hook.ROOT, name))
         healthz = hook.variables(method="GET", path="/healthz")
         self.configure(old.url, "healthz = on", stripe="")

@@ -27,7 +27,7 @@ UPDATE blog.webhook_handlers SET shared_transaction = false"""
 @hook.slow
 class OneDatabase(Forward):
     def install(self, schema, version):
-        files = sorted(glob.glob(os.path.join(hook.ROOT, "db/0*.sql")))[:version]
+        files = sorted(glob.glob(os.path.join(hook.ROOT, "db/migrations/0*.sql")))[:version]
         subprocess.run(["psql", "-qX1", "-v", "ON_ERROR_STOP=1", "-d", self.db.url, "-c", "SET search_path = " + schema,
                         *("--file=" + name for name in files)], check=True, capture_output=True)
 

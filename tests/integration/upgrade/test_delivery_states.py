@@ -1,4 +1,4 @@
-"""db/045_delivery_states.sql gives each delivery the state that version 44 had encoded in other columns."""
+"""db/migrations/045_delivery_states.sql gives each delivery the state that version 44 had encoded in other columns."""
 import pathlib
 
 import hook
@@ -32,7 +32,7 @@ class Migration(hook.Case):
                    "                 VALUES ('A', '{0}', 'T', '[]', 1) RETURNING id)"
                    "INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, lease_token, blocked)"
                    " SELECT id, 'crm', {0}, {1}, {2}, {3}, {4} FROM message".format(aggregate, *columns))
-        db.sql(pathlib.Path(hook.ROOT, "db/045_delivery_states.sql").read_text())
+        db.sql(pathlib.Path(hook.ROOT, "db/migrations/045_delivery_states.sql").read_text())
         self.assertEqual([state for state, in db.sql("SELECT state FROM hookonce_queue ORDER BY message_id")], [row[-1] for row in DELIVERIES])
         self.assertEqual(db.sql("SELECT lease_token FROM hookonce_queue WHERE lease_token IS NOT NULL ORDER BY 1"), [("7",), ("8",)])
         self.assertEqual(db.sql("TABLE hookonce_unsettled ORDER BY 1"), [("7",), ("8",)])

@@ -40,7 +40,7 @@ class Outdated(releases.Old):
 
     @classmethod
     def prepare_template(cls):
-        for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[int(cls.left[1:]):cls.version]:
+        for path in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[int(cls.left[1:]):cls.version]:
             with open(path) as f:
                 cls.template.sql(f.read())
 

@@ -36,7 +36,7 @@ class Release(releases.SideBySide):
         """A claim locks rows of outbox before it updates them. A migration that starts in between does not deadlock."""
         claim = postgres.Connection(self.db.url)
         claim.run("BEGIN; SELECT FROM outbox FOR UPDATE")
-        files = ["--file=" + path for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[40:]]
+        files = ["--file=" + path for path in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[40:]]
         migration = subprocess.Popen(["psql", "-qX1", "-v", "ON_ERROR_STOP=1", "-d", self.db.url, *files], stdout=subprocess.DEVNULL)
         hook.wait_for(lambda: self.db.count("pg_locks", "relation = 'outbox'::regclass AND NOT granted"), 60)
         claim.run("UPDATE outbox SET last_error = NULL WHERE false; COMMIT")

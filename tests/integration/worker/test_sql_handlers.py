@@ -211,8 +211,8 @@ class Command(hook.Case):
     def test_list_of_older_tables(self):
         """Tables at version 6 hold a function's number. The list asks for hookonce migrate, which finds the name."""
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
-        for name in sorted(os.listdir(hook.ROOT + "/db"))[:6]:
-            with open(os.path.join(hook.ROOT, "db", name)) as f:
+        for name in sorted(os.listdir(hook.ROOT + "/db/migrations"))[:6]:
+            with open(os.path.join(hook.ROOT, "db/migrations", name)) as f:
                 self.db.sql(f.read())
         self.db.sql(note("mine") + note("gone") + bind("a", "mine(jsonb)") + bind("b", "gone(jsonb)"))
         oid = self.db.one("SELECT 'gone(jsonb)'::regprocedure::oid")

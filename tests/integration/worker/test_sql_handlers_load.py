@@ -170,7 +170,7 @@ class Upgrade(hook.Case):
         """The new program before an old database: refused with what to do, and nothing lost."""
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
         for name in ("001_inbox.sql", "002_billing.sql"):
-            with open(os.path.join(hook.ROOT, "db", name)) as f:
+            with open(os.path.join(hook.ROOT, "db/migrations", name)) as f:
                 self.db.sql(f.read())
         a = self.cgi(thing(1))
         self.assertAnswer(a, 503, "schema_too_old")
