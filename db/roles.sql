@@ -20,7 +20,7 @@ BEGIN
         RAISE 'hookonce''s tables are missing in database %: run hookonce migrate first', current_database()
         USING HINT = 'If the tables are in a schema of their own, add -v schema=NAME.';
     END IF;
-    IF (SELECT max(version) FROM hookonce_versions) < 45 THEN
+    IF (SELECT max(version) FROM hookonce_versions) < 46 THEN
         RAISE 'hookonce''s tables are outdated in database %: run hookonce migrate first', current_database();
     END IF;
 END $$;
@@ -40,6 +40,7 @@ END $$;
 
 \if :{?responder}
 GRANT SELECT, INSERT, UPDATE (deliveries, last_delivery_at, attempts, available_at, processed_at, outcome, last_error) ON TABLE webhook_inbox TO :"responder";
+GRANT EXECUTE ON FUNCTION hookonce_receipt_state TO :"responder";
 GRANT SELECT, INSERT, UPDATE ON TABLE invoices TO :"responder";
 GRANT SELECT (invoice_id, kind), INSERT ON TABLE ledger_entries TO :"responder";
 GRANT SELECT (idempotency_key, id, source_event_id), INSERT ON TABLE outbox TO :"responder";
@@ -87,6 +88,7 @@ GRANT EXECUTE ON FUNCTION hookonce_matches(text, jsonb) TO :"responder";
 
 \if :{?role}
 GRANT SELECT, INSERT, UPDATE (deliveries, last_delivery_at, attempts, available_at, processed_at, outcome, last_error, payload) ON TABLE webhook_inbox TO :"role";
+GRANT EXECUTE ON FUNCTION hookonce_receipt_state TO :"role";
 GRANT SELECT, INSERT, UPDATE ON TABLE invoices TO :"role";
 GRANT SELECT, INSERT ON TABLE ledger_entries TO :"role";
 GRANT SELECT, INSERT, UPDATE (published_at, available_at, attempts, last_error, delivered_to, first_sent_at, skipped_at, routing, replay_sinks, skipped_sinks, ordered, confirmed_at, superseded, replay, response_status, response_ms, response) ON TABLE outbox TO :"role";
@@ -159,7 +161,8 @@ GRANT EXECUTE ON FUNCTION hookonce_words(jsonb) TO :"role";
 \endif
 
 \if :{?purge}
-GRANT SELECT, UPDATE (payload, raw_body, processed_at, outcome, last_error, account), DELETE ON TABLE webhook_inbox TO :"purge";
+GRANT SELECT, UPDATE (payload, raw_body, processed_at, outcome, last_error, account, park_reason), DELETE ON TABLE webhook_inbox TO :"purge";
+GRANT EXECUTE ON FUNCTION hookonce_receipt_state TO :"purge";
 GRANT SELECT, UPDATE (payload, redacted, aggregate_type, aggregate_id, event_type, idempotency_key, last_error, response), DELETE ON TABLE outbox TO :"purge";
 GRANT SELECT, UPDATE (last_error) ON TABLE hookonce_queue TO :"purge";
 GRANT SELECT ON TABLE hookonce_queue_states TO :"purge";
@@ -193,7 +196,8 @@ GRANT EXECUTE ON FUNCTION hookonce_words(jsonb) TO :"purge";
 \endif
 
 \if :{?monitor}
-GRANT SELECT (provider, endpoint, event_id, event_type, received_at, available_at, attempts, last_error, processed_at, outcome, deliveries, last_delivery_at, test, livemode, erased_at, purged_digest) ON TABLE webhook_inbox TO :"monitor";
+GRANT SELECT (provider, endpoint, event_id, event_type, received_at, available_at, attempts, last_error, processed_at, outcome, deliveries, last_delivery_at, test, livemode, erased_at, purged_digest, is_parked, park_reason) ON TABLE webhook_inbox TO :"monitor";
+GRANT EXECUTE ON FUNCTION hookonce_receipt_state TO :"monitor";
 GRANT SELECT (aggregate_type, event_type, created_at, published_at, available_at, attempts, last_error, delivered_to, test, id, sink, routing, replay_sinks, skipped_sinks, ordered) ON TABLE outbox TO :"monitor";
 GRANT SELECT ON TABLE hookonce_queue TO :"monitor";
 GRANT SELECT ON TABLE hookonce_queue_states TO :"monitor";

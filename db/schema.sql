@@ -1,4 +1,4 @@
--- The hookonce schema, version 45
+-- The hookonce schema, version 46
 --
 -- This file shows the result of all migrations. It is written by hand, and a test compares it with a migrated
 -- database: contributing.md#change-the-schema has the steps. To install or upgrade, run hookonce migrate, which also
@@ -23,10 +23,10 @@ CREATE TABLE webhook_inbox (
     endpoint         text        NOT NULL,
     event_id         text        NOT NULL,
     event_type       text        NOT NULL,
-    -- The verified body. purge and erase replace it with {}.
+    -- The verified body. purge and erase replace it with {}, which a sender may post too: see purged_digest.
     payload          jsonb       NOT NULL,
     received_at      timestamptz NOT NULL DEFAULT now(),
-    -- When a worker may claim it. infinity: dead-lettered. After the year 9000: held by a pause.
+    -- When a worker may claim it. A dead letter and a receipt that a pause holds are never due: see hookonce_receipt_state.
     available_at     timestamptz NOT NULL DEFAULT now(),
     -- Counted before the work, so that a crash counts too.
     attempts         integer     NOT NULL DEFAULT 0,
@@ -48,7 +48,7 @@ CREATE TABLE webhook_inbox (
     raw_body         bytea,
     -- {"headers": {...}, "query": {...}} of the delivery. The signature does not cover them. hookonce adds members of its own, such as "test", "builtin_handlers", "occurrences" and, for forwards, "original" and "filters".
     request          jsonb,
-    -- A digest of the removed payload, to recognize a redelivery; empty: unknown.
+    -- Set exactly if purge or erase has removed the payload: its digest, to recognize a redelivery; empty: unknown.
     purged_digest    bytea,
     -- When erase removed the payload.
     erased_at        timestamptz,
@@ -56,6 +56,10 @@ CREATE TABLE webhook_inbox (
     test             boolean     NOT NULL DEFAULT false,
     -- Filler that moves a queued payload out of the row: see hookonce_pad.
     padding          bigint[],
+    -- True while the receipt is dead-lettered because it was parked, and not because its attempts are used up.
+    is_parked        boolean     NOT NULL DEFAULT false,
+    -- Why it was last parked. This outlasts a retry and a skip, because it tells a retry which step to repeat.
+    park_reason      text,
     PRIMARY KEY (provider, endpoint, event_id)
 );
 ALTER TABLE webhook_inbox
@@ -73,6 +77,19 @@ DO $$ BEGIN
 EXCEPTION WHEN feature_not_supported OR syntax_error THEN
     RAISE DEBUG 'this server has no lz4';
 END $$;
+
+-- The state of a receipt, for every view and program. 'resting' means dead-lettered, and 'failing' that it waits for a
+-- retry. PostgreSQL inlines the function, but finds no index through it: add "processed_at IS NULL" for that.
+CREATE FUNCTION hookonce_receipt_state(processed_at timestamptz, outcome text, available_at timestamptz,
+                                       attempts integer, last_error text)
+RETURNS text LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT CASE WHEN processed_at IS NOT NULL THEN coalesce(outcome, 'processed')
+                WHEN available_at = 'infinity' THEN 'resting'
+                WHEN available_at >= '9000-01-01' THEN 'paused' -- see hookonce_hold
+                WHEN last_error IS NOT NULL AND attempts > 0 THEN 'failing'
+                WHEN attempts > 0 THEN 'working'
+                ELSE 'waiting' END
+$$;
 
 -- The workers' queue.
 CREATE INDEX webhook_inbox_unprocessed
@@ -283,7 +300,7 @@ CREATE TRIGGER hookonce_cascade_receipt BEFORE DELETE ON webhook_inbox FOR EACH 
     EXECUTE FUNCTION hookonce_cascade_forwards();
 
 -- Extends the removal of a payload or receipt to its request and its variants, except variants that await a review,
--- and keeps a digest of the payload. erase sets hookonce.erasing, and handles the variants itself.
+-- and sets purged_digest. erase sets hookonce.erasing, and handles the variants itself.
 CREATE FUNCTION hookonce_forget() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -308,17 +325,20 @@ BEGIN
         RETURN OLD;
     END IF;
     SET LOCAL search_path = pg_catalog, pg_temp;
-    IF OLD.payload <> '{}' OR OLD.raw_body IS NOT NULL THEN
+    IF OLD.purged_digest IS NULL THEN
         bytes := convert_to(OLD.payload::text, 'UTF8');
-        NEW.purged_digest := CASE WHEN OLD.raw_body IS NOT NULL AND (OLD.payload = '{}' OR position('\xefbfbd' IN bytes) > 0)
+        -- A lossy payload, as webhook_keep_variant defines it, does not identify the body.
+        NEW.purged_digest := CASE WHEN OLD.raw_body IS NOT NULL AND (position('\xefbfbd' IN bytes) > 0
+                                       OR OLD.payload = '{}' AND btrim(OLD.raw_body, E'{} \t\r\n') <> '')
                                   THEN '' ELSE substr(sha256(bytes), 1, 16) END;
     END IF;
     NEW.request := NULL;
+    NEW.park_reason := NULL;
     NEW.erased_at := CASE WHEN erasing THEN now() ELSE OLD.erased_at END;
     RETURN NEW;
 END $$;
 
--- Runs when purge or erase removes a payload.
+-- Runs when purge or erase removes a payload, which they do by writing {}.
 CREATE TRIGGER hookonce_forget_payload BEFORE UPDATE OF payload ON webhook_inbox FOR EACH ROW
     WHEN (NEW.payload = '{}') EXECUTE FUNCTION hookonce_forget();
 
@@ -401,7 +421,9 @@ RETURNS bigint LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     core       jsonb := webhook_without(payload, rules -> 'retry_changes');
     bytes      bytea := convert_to(jsonb_build_array(event_id, event_type, payload)::text, 'UTF8');
-    is_lossy   boolean := raw_body IS NOT NULL AND (payload = '{}' OR position('\xefbfbd' IN bytes) > 0); -- U+FFFD
+    -- The payload has U+FFFD in place of other text, or is empty although the body is not.
+    is_lossy   boolean := raw_body IS NOT NULL AND (position('\xefbfbd' IN bytes) > 0
+                                                    OR payload = '{}' AND btrim(raw_body, E'{} \t\r\n') <> '');
     new_kind   text  := webhook_variant_kind(provider, endpoint, event_id, event_type, payload, core, raw_body, is_lossy, rules);
     new_digest bytea := sha256(bytes || CASE WHEN is_lossy THEN raw_body ELSE '' END);
     new_core   bytea := CASE WHEN core = payload THEN new_digest
@@ -462,10 +484,8 @@ BEGIN
         RETURN 'conflict';
     ELSIF receipt.raw_body = raw_body THEN
         RETURN NULL; -- an earlier release decoded the same bytes differently
-    ELSIF receipt.payload = '{}' AND receipt.raw_body IS NULL AND receipt.processed_at IS NOT NULL
-          AND (receipt.purged_digest IS NOT NULL
-               OR receipt.processed_at < (SELECT applied_at FROM hookonce_versions WHERE version = 13)) THEN
-        -- Purged. Another digest proves another event only if the body has no retry members.
+    ELSIF receipt.purged_digest IS NOT NULL THEN
+        -- Another digest proves another event only if the body has no retry members.
         RETURN CASE WHEN receipt.purged_digest = substr(sha256(convert_to(payload::text, 'UTF8')), 1, 16) THEN NULL
                     WHEN rules ? 'ambiguous_key' THEN 'conflict' -- found by an id that events shared
                     WHEN receipt.purged_digest <> '' AND core = payload
@@ -758,6 +778,34 @@ CREATE INDEX webhook_reviews_variant ON webhook_reviews (provider, endpoint, (de
 -- Events without a usable id or type have one open review for each endpoint.
 CREATE UNIQUE INDEX webhook_reviews_unidentified ON webhook_reviews (provider, endpoint)
     WHERE reason = 'unidentified' AND resolved_at IS NULL;
+
+-- Marks a receipt as parked. Whichever release parks a receipt opens its review in the same statement, so a trigger
+-- on the reviews sees them all, and costs other deliveries nothing.
+CREATE FUNCTION hookonce_park() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $$
+BEGIN
+    PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
+    UPDATE webhook_inbox SET is_parked = true, park_reason = regexp_replace(last_error, '^parked: ', '')
+     WHERE (provider, endpoint, event_id) = (NEW.provider, NEW.endpoint, NEW.event_id)
+       AND hookonce_receipt_state(processed_at, outcome, available_at, attempts, last_error) = 'resting';
+    RETURN NULL;
+END $$;
+
+-- Runs when the review is opened, or opened again.
+CREATE TRIGGER hookonce_park AFTER INSERT OR UPDATE OF created_at ON webhook_reviews FOR EACH ROW
+    WHEN (NEW.reason = 'parked' AND NEW.resolved_at IS NULL) EXECUTE FUNCTION hookonce_park();
+
+-- Removes that mark.
+CREATE FUNCTION hookonce_unpark() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    NEW.is_parked := false;
+    RETURN NEW;
+END $$;
+
+-- Runs when a parked receipt is retried or finished, by whichever release.
+CREATE TRIGGER hookonce_unpark BEFORE UPDATE OF available_at, processed_at ON webhook_inbox FOR EACH ROW
+    WHEN (OLD.is_parked AND (NEW.available_at <> OLD.available_at OR NEW.processed_at IS NOT NULL))
+    EXECUTE FUNCTION hookonce_unpark();
 
 -- A sink's state is also shown as a review: sink_paused while open, and sink_stopped while open (gone) or resolved
 -- in the future (throttled). This copies a change of such a review, as by review resolve, to hookonce_sinks.
@@ -1551,7 +1599,7 @@ BEGIN
                  FROM webhook_inbox
                 WHERE (provider, endpoint, event_id) = ($1, $2, event) AND event_type <> 'hookonce.selftest'
                   AND coalesce(last_error, '') NOT IN ('not for this endpoint: livemode', 'not for this endpoint: account')
-                  AND (raw_body IS NOT NULL OR payload <> '{}')
+                  AND purged_digest IS NULL
                   AND (NOT rule ? 'types' OR hookonce_matches(lower(event_type), lower(rule ->> 'types')::jsonb))
                OFFSET 0) AS receipt;
         CONTINUE WHEN matching.events IS NULL;
@@ -2311,7 +2359,7 @@ SELECT provider, endpoint, event_id, request -> 'filters' AS filters, account,
        CASE WHEN provider = 'stripe'
             THEN md5(coalesce(payload #>> '{related_object,id}', payload #>> '{data,object,id}', '')) END AS object_digest
   FROM webhook_inbox
- WHERE erased_at IS NULL AND purged_digest IS NULL;
+ WHERE purged_digest IS NULL;
 
 -- Events, each with the worst state among its receipt and its forwards. The second branch has the events with an
 -- unsent forward. Look-ups use a hash, an aggregate or OFFSET 0: with stale statistics, a join would be quadratic.
@@ -2331,12 +2379,7 @@ SELECT received_at, provider, endpoint, event_id, event_type,
   FROM ( -- a WITH at the top would make PostgreSQL compute the columns above before a LIMIT
     WITH receipts AS NOT MATERIALIZED (
         SELECT received_at, provider, endpoint, event_id, event_type,
-               CASE WHEN processed_at IS NOT NULL THEN coalesce(outcome, 'processed')
-                    WHEN available_at = 'infinity' THEN 'resting'
-                    WHEN available_at >= '9000-01-01' THEN 'paused'
-                    WHEN last_error IS NOT NULL AND attempts > 0 THEN 'failing'
-                    WHEN attempts > 0 THEN 'working'
-                    ELSE 'waiting' END AS state,
+               hookonce_receipt_state(processed_at, outcome, available_at, attempts, last_error) AS state,
                deliveries, attempts, processed_at, last_error
           FROM webhook_inbox
     )
@@ -2448,10 +2491,13 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
     (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted'),
     (38, 'paths'), (39, 'tokens'), (40, 'search_terms'), (41, 'one_state'), (42, 'retries'), (43, 'event_times'),
-    (44, 'routes'), (45, 'delivery_states');
+    (44, 'routes'), (45, 'delivery_states'), (46, 'receipt_states');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,
     hookonce_erased_key, hookonce_forget, hookonce_hold, hookonce_keep_rejections, hookonce_message_deleted,
-    hookonce_message_redacted, hookonce_message_withdrawn, hookonce_once, hookonce_pad, hookonce_sink_from_review,
-    hookonce_sink_to_review, webhook_mark_test FROM PUBLIC;
+    hookonce_message_redacted, hookonce_message_withdrawn, hookonce_once, hookonce_pad, hookonce_park,
+    hookonce_sink_from_review, hookonce_sink_to_review, webhook_mark_test FROM PUBLIC;
+
+-- Whoever may read hookonce_receipts needs this function, which reads no table.
+GRANT EXECUTE ON FUNCTION hookonce_receipt_state TO PUBLIC;

@@ -22,9 +22,9 @@
 #define DB_STALL_MS   250
 
 /* The oldest schema version that these programs work on. */
-#define DB_SCHEMA_OLDEST 45
+#define DB_SCHEMA_OLDEST 46
 /* The same for a responder's session (db_set_receiver): that of the previous release. */
-#define DB_SCHEMA_OLDEST_RECEIVING 44
+#define DB_SCHEMA_OLDEST_RECEIVING 45
 
 struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */

@@ -1,6 +1,6 @@
-/* unreadable.h: the reasons for which a delivery is parked before any handler can run. Receipts and
- * reviews store them after "parked: ". They are codes: a retry finds the failed step by them, also
- * in the receipts of earlier releases, so they never change. Each needs a row in unreadable.c. */
+/* unreadable.h: the reasons for which a delivery is parked before any handler can run. Receipts
+ * store them as park_reason. They are codes: a retry finds the failed step by them, also in the
+ * receipts of earlier releases, so they never change. Each needs a row in unreadable.c. */
 #ifndef HOOKONCE_UNREADABLE_H
 #define HOOKONCE_UNREADABLE_H
 
@@ -34,7 +34,7 @@ struct unreadable {
     enum failed_step step;
 };
 
-/* Looks up a receipt's error, which may be NULL. */
-struct unreadable unreadable_of(const char *last_error) MUST_CHECK;
+/* Looks up a receipt's park_reason, which may be NULL. */
+struct unreadable unreadable_of(const char *reason) MUST_CHECK;
 
 #endif

@@ -11,7 +11,7 @@
 WITH stored AS MATERIALIZED (
   SELECT endpoint, event_id, event_type, received_at,
          least(received_at, timestamptz 'epoch' + (request ->> 'arrived_us')::bigint * interval '1 microsecond') AS arrived_at,
-         pg_column_size(payload) <= 12 AND raw_body IS NULL AS purged,
+         :receipt_purged AS purged,
          received_at <@ (SELECT $period::tstzrange)
            AND ($keys IS NULL OR concat_ws(' ', $provider, endpoint, event_id) IN (SELECT unnest((SELECT $keys::text[]))))
            AND (outcome = 'ignored' AND starts_with(last_error, 'given up') AND erased_at IS NULL) IS NOT TRUE AS chosen,

@@ -63,8 +63,7 @@ static const char receipt_unprocessed[] = "processed_at IS NULL OR NOT :forwards
 
 const struct erase_store erase_stores[] = {
     {"receipts", "webhook_inbox", "provider, endpoint, event_id", .endpoint = "endpoint",
-     .unprocessed = receipt_unprocessed,
-     .has_content = "payload <> '{}' OR raw_body IS NOT NULL OR request IS NOT NULL",
+     .unprocessed = receipt_unprocessed, .has_content = ":receipt_has_content",
      .blank = blank_receipts,
      .columns = {{"payload", &content},
                  {"raw_body", &content, .is_bytes = true},
@@ -72,7 +71,8 @@ const struct erase_store erase_stores[] = {
                  {"event_id", &event_id},
                  {"event_type", &key},
                  {"account", &label},
-                 {"last_error", &text}}},
+                 {"last_error", &text},
+                 {"park_reason", &text}}},
     {"variants", "webhook_variants", "id", .endpoint = "endpoint",
      .unprocessed = ":variant_pending", .has_content = "payload IS NOT NULL",
      .source = "(TABLE selected) ->> concat_ws(' ', provider, endpoint, event_id)",

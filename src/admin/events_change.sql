@@ -16,7 +16,7 @@
  AND :finished_filter
  AND ($cause::text IS NULL OR (processed_at IS NULL OR $states = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
  AND CASE WHEN $extra_kind = 'finished' AND processed_at IS NOT NULL
-          THEN NOT :receipt_redacted AND ($states <> 'ignored' OR last_error IS NULL OR :receipt_filtered
+          THEN NOT :receipt_purged AND ($states <> 'ignored' OR last_error IS NULL OR :receipt_filtered
                                     OR $ids IS NOT NULL AND starts_with(last_error, 'given up'))
           WHEN $extra_kind = 'held' AND :receipt_held THEN true
           ELSE :receipt_failed END)

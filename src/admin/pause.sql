@@ -1,5 +1,5 @@
 -- The statements of pause.c. The trigger hookonce_hold (db/schema.sql) holds a receipt of a paused endpoint by
--- setting available_at to 61400000 hours after its arrival, which is beyond the year 9000.
+-- setting available_at to 61400000 hours after its arrival.
 
 -- set: pause $endpoint
 
@@ -29,11 +29,11 @@ SELECT count(*) FROM paused
 WITH touched AS (
   UPDATE webhook_inbox SET available_at = available_at
    WHERE ctid = ANY (ARRAY(SELECT ctid FROM webhook_inbox
-                            WHERE :under_endpoint AND processed_at IS NULL AND available_at < '9000-01-01'
+                            WHERE :under_endpoint AND processed_at IS NULL AND :receipt_state NOT IN ('paused', 'resting')
                             ORDER BY available_at LIMIT 2000 FOR NO KEY UPDATE SKIP LOCKED))
-  RETURNING processed_at, available_at
+  RETURNING :receipt_held AS held
 )
-SELECT count(*) FROM touched WHERE :receipt_held
+SELECT count(*) FROM touched WHERE held
 
 -- name: pause_writers
 -- A part: the transactions that are writing receipts or queue entries, and so may not have seen a new pause.
@@ -59,9 +59,9 @@ WITH released AS (
   UPDATE webhook_inbox SET available_at = available_at - interval '61400000 hours'
    WHERE ctid = ANY (ARRAY(SELECT ctid FROM :pause_backlog
                             ORDER BY available_at LIMIT 2000 FOR NO KEY UPDATE SKIP LOCKED))
-  RETURNING available_at
+  RETURNING :receipt_held AS held
 )
-SELECT count(*) FROM released WHERE available_at < '9000-01-01'
+SELECT count(*) FROM released WHERE NOT held
 
 -- name: pause_lift
 -- with: pause

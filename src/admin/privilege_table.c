@@ -7,7 +7,7 @@ const struct privilege privileges[] = {
     {"TABLE", "webhook_inbox", "SELECT", ROLE_MONITOR,
      "provider, endpoint, event_id, event_type, received_at, available_at, attempts, "
      "last_error, processed_at, outcome, deliveries, last_delivery_at, test, livemode, erased_at, "
-     "purged_digest"},
+     "purged_digest, is_parked, park_reason"},
     {"TABLE", "webhook_inbox", "INSERT", ROLE_RESPONDER | ROLE_OPERATOR, NULL},
     {"TABLE", "webhook_inbox", "UPDATE", ROLE_RESPONDER,
      "deliveries, last_delivery_at, attempts, available_at, processed_at, outcome, "
@@ -16,8 +16,10 @@ const struct privilege privileges[] = {
      "deliveries, last_delivery_at, attempts, available_at, processed_at, outcome, "
      "last_error, payload"},
     {"TABLE", "webhook_inbox", "UPDATE", ROLE_PURGE,
-     "payload, raw_body, processed_at, outcome, last_error, account"},
+     "payload, raw_body, processed_at, outcome, last_error, account, park_reason"},
     {"TABLE", "webhook_inbox", "DELETE", ROLE_PURGE, NULL},
+    {"FUNCTION", "hookonce_receipt_state", "EXECUTE",
+     ROLE_RESPONDER | ROLE_OPERATOR | ROLE_PURGE | ROLE_MONITOR, NULL},
 
     {"TABLE", "invoices", "SELECT", ROLE_RESPONDER | ROLE_OPERATOR, NULL},
     {"TABLE", "invoices", "INSERT", ROLE_RESPONDER | ROLE_OPERATOR, NULL},

@@ -1,8 +1,8 @@
 -- The statements of purge.c. To blank a row is to remove its content and keep its key.
 
 -- name: purge_batches
--- Returns the first block of each batch of $blocks blocks that has a receipt to purge. The condition fits
--- the index webhook_inbox_retention.
+-- Returns the first block of each batch of $blocks blocks that has a receipt to purge. The condition is
+-- receipt_has_content, as the index webhook_inbox_retention has it.
 SELECT DISTINCT (ctid::text::point)[0]::bigint / $blocks * $blocks FROM webhook_inbox
  WHERE (purged_digest IS NULL OR raw_body IS NOT NULL) IS TRUE AND processed_at < now() - make_interval(secs => $payload_seconds)
     OR (purged_digest IS NULL OR raw_body IS NOT NULL) IS FALSE AND processed_at < now() - make_interval(secs => $key_seconds)
@@ -10,8 +10,8 @@ SELECT DISTINCT (ctid::text::point)[0]::bigint / $blocks * $blocks FROM webhook_
 
 -- name: purge_receipts
 -- Purges the processed receipts in the blocks from $first_block to before $end_block: blanks them after
--- $payload_seconds, and deletes them after $key_seconds. A trigger blanks the request. Returns the numbers of blanked
--- and of deleted receipts.
+-- $payload_seconds, and deletes them after $key_seconds. A trigger blanks the request, and marks the receipt as purged.
+-- Returns the numbers of blanked and of deleted receipts.
 WITH scanned AS (
   SELECT ctid AS place, * FROM webhook_inbox
    WHERE current_setting('server_version_num')::integer >= 140000
@@ -25,13 +25,11 @@ WITH scanned AS (
                              FROM generate_series($first_block, $end_block - 1) AS block,
                                   (SELECT current_setting('block_size')::integer / 28 OFFSET 0) AS most (items)))
 ), due AS (
-  -- Locking a row writes to it, so only rows that will change are locked. The stored size of a payload tells
-  -- whether it is blank, without decompressing it.
+  -- Locking a row writes to it, so only rows that will change are locked.
   SELECT place
     FROM (SELECT place, provider, endpoint, event_id FROM scanned
            WHERE processed_at < now() - make_interval(secs =>
-                   CASE WHEN pg_column_size(payload) > 12 OR raw_body IS NOT NULL OR request IS NOT NULL
-                        THEN $payload_seconds ELSE $key_seconds END) OFFSET 0) AS aged
+                   CASE WHEN :receipt_has_content THEN $payload_seconds ELSE $key_seconds END) OFFSET 0) AS aged
    WHERE :forwards_finished
 ), old AS (
   -- Locked rows are left for the next purge, so that a purge never causes a deadlock. backend_flush_after spreads
@@ -64,10 +62,10 @@ SELECT receipts.*,
                now() - make_interval(secs => nullif($message_seconds, -1)) AS messages,
                now() - make_interval(secs => nullif($review_seconds, -1)) AS reviews) AS cutoff,
        LATERAL (SELECT count(*) FILTER (WHERE processed_at < payloads AND processed_at >= keys AND NOT (forwarding OR dead_forward)
-                                          AND (pg_column_size(payload) > 12 OR raw_body IS NOT NULL OR request IS NOT NULL)),
+                                          AND :receipt_has_content),
                        count(*) FILTER (WHERE processed_at < keys AND NOT forwarding AND (NOT dead_forward OR received_at < dead_letters)),
                        count(*) FILTER (WHERE received_at < dead_letters AND NOT forwarding
-                                          AND CASE WHEN processed_at IS NULL THEN available_at = 'infinity' ELSE dead_forward END)
+                                          AND CASE WHEN processed_at IS NULL THEN :receipt_dead ELSE dead_forward END)
                   FROM (SELECT *, key IN (SELECT unnest(ARRAY(SELECT key FROM unsent WHERE state <> 'resting'))) AS forwarding,
                                key IN (SELECT unnest(ARRAY(SELECT key FROM unsent WHERE state = 'resting'))) AS dead_forward
                           FROM (SELECT *, concat_ws(' ', provider, endpoint, event_id) AS key FROM webhook_inbox) AS keyed) AS w) AS receipts
@@ -113,7 +111,7 @@ SELECT (SELECT count(*) FROM blanked), max(id) FROM old
 -- Skips and blanks dead-lettered receipts, and resolves their reviews.
 WITH old AS (
   SELECT provider, endpoint, event_id FROM webhook_inbox
-   WHERE processed_at IS NULL AND available_at = 'infinity'
+   WHERE :receipt_dead
      AND received_at < now() - make_interval(secs => $seconds)
      AND :forwards_finished
    LIMIT 1000 FOR UPDATE SKIP LOCKED

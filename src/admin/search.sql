@@ -155,13 +155,13 @@ WITH RECURSIVE search AS NOT MATERIALIZED (
     WITH page AS MATERIALIZED (
       SELECT * FROM found ORDER BY received_at DESC, event_id LIMIT $limit OFFSET $offset
     ), blanked AS MATERIALIZED (
-      SELECT event_id FROM page WHERE payload = '{}'
+      SELECT event_id FROM page WHERE :receipt_purged
     ), booked AS MATERIALIZED (
       SELECT event_id, invoice_id FROM ledger_entries
        WHERE EXISTS (SELECT FROM blanked)
          AND event_id IN (SELECT event_id FROM blanked)
     )
-    SELECT received_at, provider, endpoint, event_id, event_type, deliveries, payload,
+    SELECT received_at, provider, endpoint, event_id, event_type, deliveries, payload, purged_digest,
            coalesce(state, outcome) AS state, CASE WHEN state IS NULL THEN last_error ELSE error END AS last_error,
            ARRAY(SELECT invoice_id FROM booked WHERE booked.event_id = page.event_id) AS booked_for
       FROM page LEFT JOIN LATERAL (

@@ -28,7 +28,7 @@ SELECT to_json(since) #>> '{}', to_json(until) #>> '{}',
 -- A row's words are 0, the number of payloads in it, the terms of its receipts (search.sql), and every e-mail address in
 -- them, also percent-encoded or escaped ones.
 WITH receipts AS MATERIALIZED (
-  SELECT received_at, :search_index_weight AS weight, payload <> '{}' AS has_payload,
+  SELECT received_at, :search_index_weight AS weight, NOT :receipt_purged AS has_payload,
          string_to_array(:search_content, '"') AS strings,
          ARRAY(
            SELECT lower(btrim(address, '.''-'))
@@ -69,7 +69,7 @@ SELECT DISTINCT to_json(since) #>> '{}', to_json(until + interval '1 microsecond
        has_addresses AND CASE WHEN :search_row_lacks_terms THEN true
                               WHEN until < now() - make_interval(secs => $payload_seconds) AND words[2] > 0
                               THEN words[2] > (SELECT count(*) FROM webhook_inbox
-                                                WHERE received_at BETWEEN since AND until AND payload <> '{}') END
+                                                WHERE received_at BETWEEN since AND until AND NOT :receipt_purged) END
 
 -- name: search_index_with_word
 -- The rows that have the word, as a whole or as its terms. $is_address: the word is an e-mail address.

@@ -50,24 +50,26 @@ coalesce(sum(hashtextextended(key::text, 0)), 0)::text
 
 -- name: receipt_state
 -- The state of the receipt itself. The view hookonce_receipts also takes the event's forwards into account.
-CASE WHEN processed_at IS NOT NULL THEN coalesce(outcome, 'processed')
-     WHEN available_at = 'infinity' THEN 'resting'
-     WHEN available_at >= '9000-01-01' THEN 'paused'
-     WHEN last_error IS NOT NULL AND attempts > 0 THEN 'failing'
-     WHEN attempts > 0 THEN 'working'
-     ELSE 'waiting' END
+hookonce_receipt_state(processed_at, outcome, available_at, attempts, last_error)
 
 -- name: receipt_failed
--- The receipt is dead-lettered, or waits for its next attempt after a failure. The first condition selects the index.
+-- The receipt is dead-lettered, or waits for its next attempt after a failure. Here and in the next two parts, the
+-- conditions before the state only select a range of the index of unprocessed receipts.
 (processed_at IS NULL AND :receipt_state IN ('failing', 'resting'))
 
--- name: receipt_held
--- A pause holds the receipt, by moving available_at beyond the year 9000 (db/migrations/021_pauses.sql).
-(processed_at IS NULL AND available_at >= '9000-01-01' AND available_at < 'infinity')
+-- name: receipt_dead
+(processed_at IS NULL AND available_at = 'infinity' AND :receipt_state = 'resting')
 
--- name: receipt_redacted
--- purge or erase has removed the content. They leave the payload {}, which a sender may have posted too.
-(payload = '{}' AND raw_body IS NULL AND request IS NULL)
+-- name: receipt_held
+(processed_at IS NULL AND available_at > now() AND :receipt_state = 'paused')
+
+-- name: receipt_purged
+-- purge or erase has removed the content.
+(purged_digest IS NOT NULL)
+
+-- name: receipt_has_content
+-- purge has something to remove. An UPDATE by hand may have removed the payload, and left the raw body.
+(NOT :receipt_purged OR raw_body IS NOT NULL)
 
 -- name: receipt_filtered
 -- The endpoint's livemode or account setting excluded the event. The texts are codes (inbox/receipt_codes.h).
@@ -121,7 +123,7 @@ CASE WHEN v.digest IS NULL THEN 'dropped'
 -- The receipt i booked the entry. Entries are found by invoice, because an index on their event id would slow down
 -- every delivery. A blanked payload names no invoice, so the statement supplies booked_for, the event's invoices.
 (l.event_id = i.event_id
- AND l.invoice_id = ANY (CASE WHEN i.payload <> '{}' THEN ARRAY[i.payload #>> '{data,object,id}'] ELSE booked_for END))
+ AND l.invoice_id = ANY (CASE WHEN i.purged_digest IS NULL THEN ARRAY[i.payload #>> '{data,object,id}'] ELSE booked_for END))
 
 
 -- name: shown_request
@@ -160,13 +162,13 @@ regexp_replace(:error_unquoted,
 translate(regexp_replace(:error_undated, '[[:alnum:]_.+-]*(?:[0-9@]|[a-z]_?[A-Z]|[A-Z]{2}[a-z])[[:alnum:]_.@-]*', '', 'g'),
           ' .,:;#=/-+*()[]<>"\', '')
 
--- name: receipt_needs_object
--- A thin event was parked because its handler needs the full object. Every release stores HK002 as this text.
+-- name: error_wants_object
+-- The error of a handler that needs a thin event's full object. It has its own remedy, so it shares no cause with others.
 (last_error = 'parked: its object is wanted: run hookonce reconcile')
 
 -- name: receipt_error_source
 -- The endpoint, with the SQLSTATE or "parked".
-concat_ws(' ', endpoint, :receipt_needs_object, substring(last_error FROM '^[0-9A-Z]{5} |^parked:'))
+concat_ws(' ', endpoint, :error_wants_object, substring(last_error FROM '^[0-9A-Z]{5} |^parked:'))
 
 -- name: receipt_cause
 left(md5(concat_ws(' ', :receipt_error_source, :error_pattern)), 8)

@@ -46,7 +46,7 @@ static const struct view_column columns[] = {
     [TIMELINE_REQUEST] = {":shown_request", "request", "request", VIEW_JSON},
     [TIMELINE_VARIANTS] = {variants_json_sql, "variants", "variants", VIEW_JSON},
     [TIMELINE_SKIPPED] = {timeline_skipped_sql, "skipped_forwards", NULL, VIEW_NUMBER},
-    [TIMELINE_REDACTED] = {":receipt_redacted::text", "redacted", NULL, VIEW_JSON},
+    [TIMELINE_REDACTED] = {":receipt_purged::text", "redacted", NULL, VIEW_JSON},
     {"payload", "event", NULL, VIEW_JSON},
     {timeline_forwards_sql, "forwards", NULL, VIEW_JSON},
     {timeline_attempts_sql, "failed_attempts", NULL, VIEW_JSON},

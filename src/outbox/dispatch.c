@@ -146,11 +146,8 @@ static enum status dispatch_look(const struct queue *q, struct queue_outlook *ou
     enum { UNROUTED = 2, UNPLACED };
     struct dispatcher *d = q->self;
     struct db_rows *rows;
-    /* A responder's session, in which a drain runs, also accepts the previous schema. */
-    enum status status = db_require_current_schema(q->db);
+    enum status status = queue_look_query(q->db, dispatch_look_sql, outlook, &rows);
 
-    if (status == ST_OK)
-        status = queue_look_query(q->db, dispatch_look_sql, outlook, &rows);
     if (status != ST_OK)
         return explain_denial(d, status);
     d->more_to_route = db_true(rows, 0, UNROUTED) || db_true(rows, 0, UNPLACED);

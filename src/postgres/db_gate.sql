@@ -48,6 +48,7 @@ SELECT concat(current_database(), ' ', encode(timestamptz_send(min(applied_at)),
 SELECT current_database(), to_regclass('webhook_handlers')::oid,
        CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_proc ON pronamespace = relnamespace
                           WHERE inbox.oid = 'webhook_inbox'::regclass AND proname = 'hookonce_binding_removed')
-                 AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('hookonce_sinks')
-                                                        AND attname = CASE $oldest WHEN 44 THEN 'route' ELSE 'defers_jobs' END)
+                 AND EXISTS (SELECT FROM pg_attribute
+                              WHERE attrelid = to_regclass(CASE $oldest WHEN 45 THEN 'hookonce_sinks' ELSE 'webhook_inbox' END)
+                                AND attname = CASE $oldest WHEN 45 THEN 'defers_jobs' ELSE 'is_parked' END)
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer

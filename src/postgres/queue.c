@@ -111,8 +111,12 @@ enum status queue_look_query(struct db *db, const char *sql, struct queue_outloo
 {
     static const struct db_limits limits = {
         .statement_ms = 5000, .lock_ms = 2000, .fixed_plan = true, .expendable = true};
-    enum status status = db_transaction(db, &limits, sql, NULL, rows);
+    /* A responder's session, in which a drain runs, also accepts the previous schema. */
+    enum status status = db_require_current_schema(db);
 
+    *rows = NULL;
+    if (status == ST_OK)
+        status = db_transaction(db, &limits, sql, NULL, rows);
     if (status != ST_OK)
         return status;
     outlook->due = db_true(*rows, 0, 0);

@@ -8,7 +8,7 @@
 SELECT event_id, event_type, payload #>> '{related_object,url}', payload ->> 'context'
   FROM webhook_inbox
  WHERE provider = $provider AND endpoint = $endpoint AND processed_at IS NULL
-   AND available_at = 'infinity' AND last_error = 'parked: ' || $reason
+   AND is_parked AND park_reason = $reason
    AND payload #>> '{related_object,url}' LIKE '/%'
  ORDER BY received_at
 

@@ -39,10 +39,7 @@ WITH due AS (
     RETURNING picked.*, w.event_type, w.payload, w.attempts,
               w.provider || ' ' || w.event_type = ANY (string_to_array($types_in_c, ','))
               AND w.request -> 'builtin_handlers' IS NULL AS has_c_handler,
-              w.last_error IS NOT NULL OR w.event_type = 'unknown'
-              OR EXISTS (SELECT FROM webhook_reviews AS r
-                          WHERE (r.provider, r.endpoint, r.event_id, r.reason) = (w.provider, w.endpoint, w.event_id, 'parked')
-                         OFFSET 0) AS may_have_failed
+              w.last_error IS NOT NULL OR w.event_type = 'unknown' OR w.park_reason IS NOT NULL AS may_have_failed
 )
 
 -- name: claim_next_result
@@ -66,17 +63,14 @@ SELECT provider, endpoint, event_id, event_type,
 -- name: claim_receipt
 -- Claims the receipt, if it has had no attempt or is held by a pause.
 -- The columns are those of claim_next_result.
-UPDATE webhook_inbox AS w
+UPDATE webhook_inbox
    SET attempts = attempts + 1, available_at = now() + make_interval(secs => $lease_seconds)
  WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id)
    AND coalesce(processed_at, 'infinity') = 'infinity'
-   AND (attempts = 0 OR available_at >= '9000-01-01' AND isfinite(available_at))
+   AND (attempts = 0 OR hookonce_receipt_state(processed_at, outcome, available_at, attempts, last_error) = 'paused')
 RETURNING provider, endpoint, event_id, event_type, payload, attempts,
           request -> 'builtin_handlers' IS NULL, NULL, NULL, NULL,
-          last_error IS NOT NULL OR event_type = 'unknown'
-          OR EXISTS (SELECT FROM webhook_reviews AS r
-                      WHERE (r.provider, r.endpoint, r.event_id, r.reason) = (w.provider, w.endpoint, w.event_id, 'parked')
-                     OFFSET 0)
+          last_error IS NOT NULL OR event_type = 'unknown' OR park_reason IS NOT NULL
 
 -- name: claim_lost
 -- with: receipt_claim

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { PARKED_ERROR, HAD_HANDLER };
+enum { PARK_REASON, HAD_HANDLER };
 
 /* A Mollie receipt has a known type exactly if it has its object, whatever its last error says. */
 static bool lacks_object(const struct receipt *receipt)
@@ -19,11 +19,12 @@ static bool lacks_object(const struct receipt *receipt)
            strcmp(receipt->event->type, EVENT_TYPE_UNKNOWN) == 0;
 }
 
-/* Returns the step that an error shows to have failed, and marks the event if that is not its
- * handler. error may be NULL. */
-static enum failed_step recall_step(const char *error, struct receipt *receipt, struct event *event)
+/* Returns the step that a park reason shows to have failed, and marks the event if that is not its
+ * handler. reason may be NULL. */
+static enum failed_step recall_step(const char *reason, struct receipt *receipt,
+                                    struct event *event)
 {
-    const struct unreadable failed = unreadable_of(error);
+    const struct unreadable failed = unreadable_of(reason);
 
     if (failed.step == STEP_HANDLER && !lacks_object(receipt))
         return STEP_HANDLER;
@@ -46,7 +47,7 @@ enum status retry_recall(struct db *db, const struct db_limits *limits, struct r
     found = status == ST_OK && db_rows_count(rows) > 0;
     if (found)
         receipt->had_handler = db_true(rows, 0, HAD_HANDLER);
-    *step = recall_step(found ? db_value(rows, 0, PARKED_ERROR) : NULL, receipt, event);
+    *step = recall_step(found ? db_value(rows, 0, PARK_REASON) : NULL, receipt, event);
     db_rows_free(rows);
     return status;
 }

@@ -5,9 +5,11 @@
 #include "admin/sql.h"
 #include "admin/view.h"
 #include "common/audience.h"
+#include "inbox/receipt.h"
 #include "provider/unreadable.h"
 
 #include <stdio.h>
+#include <string.h>
 
 enum { PHRASE_MAX = 256 };
 
@@ -16,10 +18,9 @@ enum {
     GROUP_CAUSE = RULE_COLUMNS,
     GROUP_TYPE,
     GROUP_DEAD,
-    GROUP_THIN,
+    GROUP_PARK_REASON, /* null unless the events were parked, all for one reason */
     GROUP_FINGERPRINT,
     GROUP_TEST,
-    GROUP_ONE_ERROR,
     GROUP_SINK,
     GROUP_UNCONFIRMED,
     GROUP_NEVER_CONFIRMED
@@ -42,8 +43,14 @@ static void add_cause(struct health *h, struct finding *f, const struct db_rows 
 /* Tells whether a retry would only park the group's events again. */
 static bool is_unreadable(const struct db_rows *rows, int row)
 {
-    return db_true(rows, row, GROUP_ONE_ERROR) &&
-           unreadable_of(db_value(rows, row, RULE_DETAIL)).step == STEP_READ;
+    return unreadable_of(db_value(rows, row, GROUP_PARK_REASON)).step == STEP_READ;
+}
+
+static bool wants_object(const struct db_rows *rows, int row)
+{
+    const char *reason = db_value(rows, row, GROUP_PARK_REASON);
+
+    return reason != NULL && strcmp(reason, PARK_WANTS_OBJECT) == 0;
 }
 
 static void classify_events(struct health *h, struct finding *f, const struct db_rows *rows,
@@ -59,7 +66,7 @@ static void classify_events(struct health *h, struct finding *f, const struct db
         f->advice =
             "a retry cannot read these events either: deal with each manually, then skip them";
     } else {
-        f->code = db_true(rows, row, GROUP_THIN) ? FINDING_EVENTS_THIN : FINDING_EVENTS_DEAD;
+        f->code = wants_object(rows, row) ? FINDING_EVENTS_THIN : FINDING_EVENTS_DEAD;
         f->severity = severity_of_reviews(h);
         f->alternative = f->code == FINDING_EVENTS_DEAD ? REMEDY_SKIP : REMEDY_NONE;
     }

@@ -11,7 +11,7 @@
 -- Receipts that are dead-lettered, or wait for a retry.
 WITH errors AS MATERIALIZED (
   SELECT endpoint AS subject, NULL AS sink, event_type, last_error, count(*), min(received_at) AS since, max(received_at) AS latest,
-         bool_or(available_at = 'infinity') AS dead, :receipt_needs_object AS thin, false AS unconfirmed,
+         bool_or(:receipt_dead) AS dead, min(park_reason) FILTER (WHERE is_parked) AS parked_for, false AS unconfirmed,
          false AS never_confirmed,
          :receipt_cause AS narrow, :receipt_broad_cause AS broad, :key_fingerprint AS fingerprint,
          test OR event_type = 'hookonce.selftest' AS of_test
@@ -26,7 +26,7 @@ WITH errors AS MATERIALIZED (
 -- unconfirmed is true if the newest message of a group got a success response without a confirmation.
 WITH errors AS MATERIALIZED (
   SELECT 'outbox' AS subject, sink, event_type, last_error, sum(count) AS count, min(since) AS since, max(latest) AS latest,
-         bool_or(dead) AS dead, false AS thin,
+         bool_or(dead) AS dead, NULL AS parked_for,
          (SELECT bool_or(unconfirmed_at <> '{}') FROM hookonce_queue WHERE message_id = max(newest)) AS unconfirmed,
          NOT EXISTS (SELECT FROM hookonce_sinks WHERE split_part(name, '/', 1) = sink AND confirmed) AS never_confirmed,
          :message_cause AS narrow, :message_broad_cause AS broad, sum(fingerprint) AS fingerprint,
@@ -44,7 +44,7 @@ WITH errors AS MATERIALIZED (
 SELECT subject, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count),
        (array_agg(last_error ORDER BY latest DESC))[1], cause,
        CASE WHEN min(event_type) = max(event_type) THEN min(event_type) END,
-       bool_or(dead), bool_or(thin), sum(fingerprint::numeric), of_test, min(last_error) = max(last_error),
+       bool_or(dead), CASE WHEN min(last_error) = max(last_error) THEN min(parked_for) END, sum(fingerprint::numeric), of_test,
        sink, bool_or(unconfirmed),
        bool_and(never_confirmed)
   FROM (SELECT *, CASE WHEN max(rank) OVER (PARTITION BY of_test, broad) > 3 THEN broad ELSE narrow END AS cause

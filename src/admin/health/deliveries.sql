@@ -145,7 +145,7 @@ SELECT DISTINCT ON (endpoint, misrouted)
 -- if an endpoint has excluded all of its events for a day or from the start.
 WITH newest AS (
   SELECT provider, endpoint, event_id, event_type, received_at, livemode, last_error,
-         erased_at IS NULL AND purged_digest IS NULL AS has_payload,
+         NOT :receipt_purged AS has_payload,
          (outcome = 'ignored' AND last_error IN ('not for this endpoint: livemode',
                                                  'not for this endpoint: account')) IS TRUE AS filtered
     FROM webhook_inbox

@@ -64,7 +64,7 @@ WITH RECURSIVE sections AS (
     WHERE sink = $argument #>> '{0,sink}' ORDER BY id DESC LIMIT 10)
 ), events AS MATERIALIZED (
   SELECT selected.*, payload, request, purged FROM selected, LATERAL (
-         SELECT payload, request, purged_digest IS NOT NULL OR erased_at IS NOT NULL AS purged FROM webhook_inbox
+         SELECT payload, request, :receipt_purged AS purged FROM webhook_inbox
           WHERE (provider, endpoint, event_id) = (selected.provider, selected.endpoint, selected.event_id) OFFSET 0) AS stored
    WHERE forwarded OR NOT purged
 ), matched AS MATERIALIZED (

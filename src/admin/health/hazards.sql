@@ -41,7 +41,7 @@ SELECT trim('''' FROM substring(command FROM '--payload (''[^'']*''|\S+)'))
 -- name: hazards_payloads
 -- Precedes hazards_unpurged. Purge keeps the payload of an unsent forward.
 WITH events AS NOT MATERIALIZED (
-  SELECT received_at, processed_at, (pg_column_size(payload) > 12 OR raw_body IS NOT NULL) AND NOT EXISTS (
+  SELECT received_at, processed_at, :receipt_has_content AND NOT EXISTS (
            SELECT FROM outbox WHERE (source_provider, source_endpoint, source_event_id) = (provider, endpoint, event_id)
                                 AND sink IS NOT NULL AND published_at IS NULL OFFSET 0) AS kept
     FROM webhook_inbox
@@ -50,7 +50,7 @@ WITH events AS NOT MATERIALIZED (
 -- name: hazards_digests
 -- The same, approximately, for a role that may not read payloads.
 WITH events AS NOT MATERIALIZED (
-  SELECT received_at, processed_at, purged_digest IS NULL AND erased_at IS NULL AS kept FROM webhook_inbox
+  SELECT received_at, processed_at, NOT :receipt_purged AS kept FROM webhook_inbox
 )
 
 -- name: hazards_unpurged

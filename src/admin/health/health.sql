@@ -1,8 +1,7 @@
 -- The figures of a site. health.c runs these statements in one snapshot, and the monitoring role
 -- must be able to run all but health_api_versions.
 --
--- A receipt with available_at = 'infinity' is a dead letter, and one that is due after the year 9000 is
--- held by a pause. A message with published_at = 'infinity' matches no sink.
+-- A message with published_at = 'infinity' matches no sink.
 
 -- import: admin/backlog.sql
 
@@ -31,17 +30,15 @@ SELECT inbox.*, hour.*,
        unsent.*, unrouted.*, workers.*,
        (SELECT running FROM webhook_worker_status WHERE queue = 'messages')
   FROM (SELECT count(*) AS unprocessed,
-               count(*) FILTER (WHERE available_at = 'infinity') AS dead,
-               count(*) FILTER (WHERE available_at = 'infinity'
-                                  AND (test OR event_type = 'hookonce.selftest')) AS test_dead,
-               extract(epoch FROM now() - min(least(received_at, now())) FILTER (WHERE available_at < '9000-01-01'))::bigint
+               count(*) FILTER (WHERE state = 'resting') AS dead,
+               count(*) FILTER (WHERE state = 'resting' AND (test OR event_type = 'hookonce.selftest')) AS test_dead,
+               extract(epoch FROM now() - min(least(received_at, now())) FILTER (WHERE state NOT IN ('resting', 'paused')))::bigint
                  AS oldest_seconds,
-               count(*) FILTER (WHERE last_error IS NOT NULL AND attempts > 0
-                                  AND available_at < '9000-01-01') AS failing,
+               count(*) FILTER (WHERE state = 'failing') AS failing,
                count(*) FILTER (WHERE due) AS due,
                extract(epoch FROM now() - min(least(available_at, now())) FILTER (WHERE due))::bigint AS due_seconds
           FROM webhook_inbox,
-               LATERAL (SELECT available_at <= now() AND NOT test AND event_type <> 'hookonce.selftest') AS d (due)
+               LATERAL (SELECT :receipt_state, available_at <= now() AND NOT test AND event_type <> 'hookonce.selftest') AS d (state, due)
          WHERE processed_at IS NULL) AS inbox,
 
        (SELECT count(*) AS events, sum(deliveries - 1) AS duplicates

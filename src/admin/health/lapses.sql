@@ -6,7 +6,7 @@
 WITH recent AS MATERIALIZED (
   SELECT *, split_part(endpoint, '/', 1) AS section
     FROM (SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, last_error, test,
-                 erased_at IS NULL AND purged_digest IS NULL AS has_payload
+                 NOT :receipt_purged AS has_payload
             FROM webhook_inbox WHERE received_at > now() - interval '30 days' ORDER BY received_at DESC LIMIT 5000) AS newest
    WHERE NOT test AND event_type <> 'hookonce.selftest' AND NOT :receipt_filtered
 )

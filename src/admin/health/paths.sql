@@ -30,7 +30,7 @@ coalesce((SELECT hookonce_place(s.place, w.payload, w.request) IS NOT NULL
             FROM outbox AS o, LATERAL (
                  SELECT payload, request FROM webhook_inbox
                   WHERE (provider, endpoint, event_id) = (o.source_provider, o.source_endpoint, o.source_event_id)
-                    AND purged_digest IS NULL AND erased_at IS NULL OFFSET 0) AS w
+                    AND NOT :receipt_purged OFFSET 0) AS w
            WHERE o.id = m.id), nullif(m.ordered, false))
 
 -- name: paths_endpoints
@@ -53,7 +53,7 @@ SELECT section, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::b
                     AND (types IS NULL OR hookonce_matches(event_type, to_jsonb(string_to_array(types, ' '))))
                   LIMIT 100) AS e,
                 LATERAL (SELECT payload, request FROM webhook_inbox
-                          WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id) AND payload <> '{}'
+                          WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id) AND NOT :receipt_purged
                          OFFSET 0) AS stored)
        SELECT min(received_at) AS since, max(received_at) AS latest, count(*) AS events FROM sample
         WHERE NOT EXISTS (SELECT FROM sample WHERE has_value)) AS missed

@@ -84,7 +84,6 @@ SELECT endpoint, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::
  WHERE CASE WHEN of_message AND reason <> 'applied_with_error'
             THEN NOT $for_tenant AND NOT EXISTS (SELECT FROM :backlog_messages AS m WHERE state = 'resting')
             WHEN reason IN ('parked', 'attempts_exhausted')
-            THEN endpoint NOT IN (SELECT DISTINCT endpoint FROM webhook_inbox
-                                   WHERE processed_at IS NULL AND available_at = 'infinity')
+            THEN endpoint NOT IN (SELECT DISTINCT endpoint FROM webhook_inbox WHERE :receipt_dead)
             ELSE true END
  ORDER BY since LIMIT 200

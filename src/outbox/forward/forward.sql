@@ -12,8 +12,7 @@ encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, coalesce(o.replay, o.
 -- $with_receipts: the forwards are about to be sent. $any_lists: some of the endpoints split lists.
 -- $any_latest: some of the sinks have latest, under which a forward of 1.3.0 may come.
 SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
-       CASE WHEN w.raw_body IS NULL THEN nullif(w.payload, '{}')
-            WHEN $any_lists THEN w.payload END,
+       CASE WHEN w.purged_digest IS NULL AND (w.raw_body IS NULL OR $any_lists) THEN w.payload END,
        o.source_endpoint,
        CASE WHEN $with_receipts THEN
          -- include: forward_key
@@ -30,7 +29,7 @@ SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
 
 -- name: forward_receipt
 SELECT event_id, event_type, request, encode(raw_body, 'hex'),
-       CASE WHEN raw_body IS NULL THEN nullif(payload, '{}') ELSE payload END
+       CASE WHEN purged_digest IS NULL THEN payload END
   FROM webhook_inbox
  WHERE provider = $provider AND endpoint = $endpoint AND event_id = $event_id
 

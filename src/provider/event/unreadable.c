@@ -1,7 +1,6 @@
 #include "provider/unreadable.h"
 
 #include "common/transcode.h"
-#include "place.h"
 
 #include <string.h>
 
@@ -16,10 +15,8 @@ static const struct unreadable reasons[] = {
     {UNREADABLE_NO_PACKAGE, STEP_READ},
 };
 
-struct unreadable unreadable_of(const char *last_error)
+struct unreadable unreadable_of(const char *reason)
 {
-    const char *reason = last_error == NULL ? NULL : place_of(last_error, "parked: ");
-
     for (size_t i = 0; reason != NULL && i < ARRAY_LEN(reasons); i++) {
         if (strcmp(reasons[i].reason, reason) == 0)
             return reasons[i];

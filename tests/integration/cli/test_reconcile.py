@@ -574,8 +574,8 @@ class Thin(Case):
         """All objects that are wanted are fetched, however many."""
         self.configure_api(self.meter_api())
         self.assertAnswer(self.deliver(self.event), 200, "parked")
-        self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, available_at, last_error)"
-                    " SELECT provider, endpoint, 'evt_' || n, event_type, payload, available_at, last_error"
+        self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, available_at, last_error, is_parked, park_reason)"
+                    " SELECT provider, endpoint, 'evt_' || n, event_type, payload, available_at, last_error, is_parked, park_reason"
                     " FROM webhook_inbox, generate_series(1, 1000) AS n")
         self.assertIn(" 1001 done", self.run_()[0])
         self.assertEqual(self.db.count("meters"), 1001)

@@ -151,14 +151,14 @@ class Account(unittest.TestCase):
         self.assertEqual((self.cron(now=50 * 3600 + 60), self.db.count("pg_tables", "schemaname = 'public'")), ("", 0))
 
     def downgrade(self):
-        """Leaves an installation as release 1.3.0 has it."""
+        """Leaves an installation as release 1.4.0 has it."""
         self.cron()
-        self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO PUBLIC;" + releases.migrations(44))
+        self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO PUBLIC;" + releases.migrations(45))
         self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload) VALUES ('stripe', 'billing', 'evt_1', 'a', '{}')")
 
     def test_an_update_migrates(self):
         self.downgrade()
-        self.assertRegex(self.cron(now=60), "^hookonce: applied .* upgraded from version 44\n$")
+        self.assertRegex(self.cron(now=60), "^hookonce: applied .* upgraded from version 45\n$")
         self.assertEqual((self.db.count("webhook_inbox", "processed_at IS NOT NULL"), self.cron(now=120)), (1, ""))
 
     def test_an_update_without_the_right_to_migrate(self):
@@ -168,7 +168,7 @@ class Account(unittest.TestCase):
         self.addCleanup(self.db.sql, "DROP OWNED BY {0}; DROP ROLE {0}".format(role))
         self.conf.write_text(self.conf.read_text().replace("user=postgres", "user=" + role))
         self.assertRegex(self.cron(now=900), "(?s)nothing is sent until .* the tables belong to the role postgres.*CRITICAL")
-        self.assertEqual((self.cron(now=960), self.db.one("SELECT max(version) FROM hookonce_versions")), ("", "44"))
+        self.assertEqual((self.cron(now=960), self.db.one("SELECT max(version) FROM hookonce_versions")), ("", "45"))
 
     def test_a_restore_in_progress_is_not_migrated(self):
         self.downgrade()

@@ -82,12 +82,12 @@ class Upgraded(unittest.TestCase):
         self.addCleanup(server.run, "DROP ROLE nobody, other")
 
     def site(self, owner="postgres", schema="", file="hookonce.conf"):
-        """An inbox of release 1.3.0; without an owner, an empty database."""
+        """An inbox of release 1.4.0; without an owner, an empty database."""
         db = hook.Database(migrate=False)
         self.addCleanup(db.close)
         if owner:
             db.sql("CREATE SCHEMA IF NOT EXISTS {0}; GRANT ALL ON SCHEMA {0} TO PUBLIC; SET search_path = {0}; SET ROLE {1};".format(schema or "public", owner)
-                   + releases.migrations(44) + "GRANT SELECT ON ALL TABLES IN SCHEMA %s TO nobody; RESET ROLE" % (schema or "public"))
+                   + releases.migrations(45) + "GRANT SELECT ON ALL TABLES IN SCHEMA %s TO nobody; RESET ROLE" % (schema or "public"))
         conf = self.etc / file
         conf.parent.mkdir(parents=True, exist_ok=True)
         conf.write_text("database = postgresql:///%s\n%s\n[endpoint a]\npath = /a\nprovider = stripe\nsecret = %s\n"
@@ -104,7 +104,7 @@ class Upgraded(unittest.TestCase):
     def upgrade(self, prepare=""):
         """Returns what it printed as errors."""
         script = ('mount --bind "$0" /etc; mount -t tmpfs tmpfs /run; ln -s "$1" /run/postgresql;' + prepare +
-                  'PATH=/etc/bin:$PATH sh hookonce.postinst configure 1.3.0')
+                  'PATH=/etc/bin:$PATH sh hookonce.postinst configure 1.4.0')
         run = subprocess.run(["unshare", "-m", "sh", "-ec", script, self.etc, hook.SERVER + "/sock"], env=hook.environment(),
                              cwd=os.path.join(hook.ROOT, "httpd-conf/packaging/debian"), capture_output=True, text=True, timeout=hook.PATIENCE)
         self.assertEqual(run.returncode, 0, run)
@@ -119,7 +119,7 @@ class Upgraded(unittest.TestCase):
             with self.subTest(owner, schema=schema):
                 db = self.site(owner, schema)
                 self.assertRegex(self.upgrade(), NOT_RESTARTED)
-                self.assertEqual((self.version(db), self.upgrade()), (("45", owner), ""))
+                self.assertEqual((self.version(db), self.upgrade()), (("46", owner), ""))
 
     def test_it_says_whether_the_init_script_has_restarted_anything(self):
         self.stand_in("init.d/hookonce", "")
@@ -140,7 +140,7 @@ class Upgraded(unittest.TestCase):
     def test_it_says_if_it_may_not(self):
         db = self.site("other")
         self.assertRegex(self.upgrade(), "(?s)belong to the role other.*/etc/hookonce.conf was not migrated.*hookonce migrate")
-        self.assertEqual(self.version(db), ("44", ""))
+        self.assertEqual(self.version(db), ("46", ""))
 
     def test_it_creates_no_tables(self):
         db = self.site(None)
@@ -154,7 +154,7 @@ class Upgraded(unittest.TestCase):
         self.assertEqual(empty.count("pg_tables", "schemaname = 'public'"), 0)
         (self.etc / "hookonce/sites/empty.conf").unlink()
         self.assertRegex(self.upgrade(), NOT_RESTARTED)
-        self.assertEqual(self.version(shop), ("45", "nobody"))
+        self.assertEqual(self.version(shop), ("46", "nobody"))
 
 
 @hook.slow

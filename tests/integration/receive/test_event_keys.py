@@ -142,11 +142,11 @@ class PreviousId(retry_case.Case):
             self.expect(word, EVENT, Delivery="1")
 
     def purge(self, digest=True):
-        """Before schema version 13, purge left no digest."""
+        """Before schema version 13, purge left no digest. Migration 046 gives such a receipt an empty one."""
         self.advance(40 * DAY)
         self.command("purge")
         if not digest:
-            self.db.sql("UPDATE webhook_inbox SET purged_digest = NULL")
+            self.db.sql("UPDATE webhook_inbox SET purged_digest = ''")
 
     def test_purged_digest_key(self):
         self.correct("digest", "body:id", EVENT)

@@ -75,9 +75,9 @@ class Outdated(releases.Old):
 
 
 @hook.slow
-class Schema44(Outdated):
+class Schema45(Outdated):
     """Only receiving works."""
-    version = 44
+    version = 45
 
     def test_commands(self):
         before = self.db.sql(CONTENTS)
@@ -100,21 +100,24 @@ class Schema44(Outdated):
         hook.wait_for(lambda: self.db.count("outbox", "idempotency_key ~ ':evt_(before|after):' AND delivered_to = '{mail}'") == 2, 60, "both messages")
 
     def test_drain_waits(self):
-        self.db.sql("DELETE FROM outbox; DELETE FROM webhook_inbox WHERE processed_at IS NULL")
+        self.db.sql("DELETE FROM outbox; DELETE FROM webhook_inbox WHERE processed_at IS NULL;"
+                    "INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload) VALUES ('stripe', 'later', 'queued', 'of.nobody', '{}')")
         conf = pathlib.Path(self.conf)
         conf.write_text(conf.read_text().replace("drain = off", "drain = 20s\nlog = %s/log" % self.dir))
         log = pathlib.Path(self.dir, "log")
         self.assertAnswer(hook.cgi(self.env, *payment("evt_before")), 200, "processed")
         hook.wait_for(lambda: REMEDY in log.read_text(), 60, "the request for migrate")
         self.assertFalse(os.path.exists(self.sent))
+        self.assertEqual(self.db.sql("SELECT attempts FROM webhook_inbox WHERE processed_at IS NULL"), [("0",)])
         self.run_new("migrate")
         self.assertAnswer(hook.cgi(self.env, *payment("evt_after")), 200, "processed")
+        hook.wait_for(lambda: not self.db.count("webhook_inbox", "processed_at IS NULL"), 60, "the queued event")
         hook.wait_for(lambda: self.db.count("outbox", "delivered_to = '{mail}'") == 2, 60, "both messages")
 
 
-class Schema43(Outdated):
+class Schema44(Outdated):
     """The last schema that is too old for a responder. It would accept most statements."""
-    version = 43
+    version = 44
 
     @hook.slow
     def test_spool_migrate_replay(self):
@@ -144,22 +147,22 @@ class Schema43(Outdated):
 
 
 @hook.slow
-class Schema40(Schema43):
+class Schema40(Schema44):
     version = 40
 
 
 @hook.slow
-class Schema24(Schema43):
+class Schema24(Schema44):
     left, version = "v12", 24
 
 
 @hook.slow
-class Schema12(Schema43):
+class Schema12(Schema44):
     left, version = "v12", 12
 
 
 @hook.slow
-class Schema6(Schema43):
+class Schema6(Schema44):
     """Its versions are in schema_migrations."""
     left, version = "v6", 6
 
@@ -178,10 +181,10 @@ class Versions(hook.Case):
         between = pooler.Pooler(hook.SERVER + "/sock")
         self.addCleanup(between.close)
         responders = [self.responder(DATABASE_URL=between.url(self.db.name)) for _ in range(2)]
-        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 44")
+        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 45")
         bodies = [hook.paid("evt_%d" % n, "in_%d" % n) for n in range(6)]
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 503, "schema_too_old")
-        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (44, 'restored')")
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (45, 'restored')")
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 200, "processed")

@@ -48,3 +48,6 @@ class Privileges(unittest.TestCase):
 
     def test_from_1_3(self):
         self.upgrade_from(44)
+
+    def test_from_1_4(self):
+        self.upgrade_from(45)
