@@ -1,10 +1,12 @@
-/* db_place.h: the host, port, database and user of a connection string. setup changes them to
- * connect to the same server as its administrator. Never holds a password. */
+/* db_place.h: the host, port, database and user of a connection string, and the files that it
+ * names. setup changes the place to connect to the same server as its administrator. Never holds a
+ * password. */
 #ifndef HOOKONCE_DB_PLACE_H
 #define HOOKONCE_DB_PLACE_H
 
 #include "common/buf.h"
 #include "common/compiler.h"
+#include <limits.h>
 #include <stdbool.h>
 
 #define DB_PLACE_MAX 256
@@ -19,5 +21,15 @@ struct db_place {
 bool db_place_read(const char *conninfo, struct db_place *place) MUST_CHECK;
 /* Appends a connection string that leads to the place. */
 void db_place_write(const struct db_place *place, struct buf *out);
+
+struct db_place_file {
+    const char *keyword; /* a literal, such as "sslrootcert" */
+    char path[PATH_MAX]; /* as written */
+};
+
+/* Finds the first file of a connection string whose path matches. Returns false if there is none,
+ * or the string cannot be read. */
+bool db_place_find_file(const char *conninfo, bool (*matches)(const char *path),
+                        struct db_place_file *file) MUST_CHECK;
 
 #endif

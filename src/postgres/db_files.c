@@ -30,9 +30,9 @@ const char *db_file_keyword(enum db_file file)
 }
 
 /* sslrootcert=system names the system's CAs, and sslkey=ENGINE:KEY a key in an OpenSSL engine. */
-static bool is_path(enum db_file file, const char *value)
+bool db_file_is_path(enum db_file file, const char *value)
 {
-    return !(file == DB_FILE_CA && strcmp(value, "system") == 0) &&
+    return value[0] != '\0' && !(file == DB_FILE_CA && strcmp(value, "system") == 0) &&
            !(file == DB_FILE_KEY && strchr(value, ':') != NULL);
 }
 
@@ -40,8 +40,7 @@ bool db_file_is_relative(const char *keyword, const char *value)
 {
     for (enum db_file file = 0; file < DB_FILES; file++) {
         if (strcmp(keyword, parameters[file].keyword) == 0)
-            return value[0] != '\0' && value[0] != '/' && strncmp(value, "~/", 2) != 0 &&
-                   is_path(file, value);
+            return db_file_is_path(file, value) && value[0] != '/' && strncmp(value, "~/", 2) != 0;
     }
     return false;
 }
@@ -134,7 +133,7 @@ void db_files_find(const PQconninfoOption *options, struct db_files *files)
         files->path[file][0] = '\0';
         if (value == NULL && has_default(options, file)) {
             find_default(parameters[file].usual, files->path[file]);
-        } else if (value != NULL && is_path(file, value)) {
+        } else if (value != NULL && db_file_is_path(file, value)) {
             find_named(value, files->path[file]);
             check_named(file, files);
         }

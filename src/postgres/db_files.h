@@ -30,6 +30,8 @@ struct db_files {
 
 /* Returns libpq's name of a file's parameter. */
 const char *db_file_keyword(enum db_file file);
+/* Returns whether a value of a file's parameter is a path, and not empty or a special word. */
+bool db_file_is_path(enum db_file file, const char *value);
 /* Returns whether a parameter names a file by a path that begins with neither / nor ~/. */
 bool db_file_is_relative(const char *keyword, const char *value);
 

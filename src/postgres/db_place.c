@@ -1,5 +1,6 @@
 #include "postgres/db_place.h"
 
+#include "db_files.h"
 #include "db_string.h"
 
 #include <stdio.h>
@@ -67,4 +68,39 @@ void db_place_write(const struct db_place *place, struct buf *out)
             buf_format(out, "%s%c", strchr("'\\", *value) != NULL ? "\\" : "", *value);
         buf_text(out, "'");
     }
+}
+
+static bool find_file(const PQconninfoOption *options, bool (*matches)(const char *path),
+                      struct db_place_file *out)
+{
+    for (enum db_file file = 0; file < DB_FILES; file++) {
+        const char *value = pq_option(options, db_file_keyword(file));
+
+        if (value != NULL && db_file_is_path(file, value) && matches(value)) {
+            out->keyword = db_file_keyword(file);
+            snprintf(out->path, sizeof(out->path), "%s", value);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool db_place_find_file(const char *conninfo, bool (*matches)(const char *path),
+                        struct db_place_file *file)
+{
+    const char *why;
+    const struct pq *pq = pq_load(&why);
+    PQconninfoOption *options = NULL;
+    struct db_string string;
+    bool found;
+
+    if (pq == NULL)
+        return false;
+    if (db_string_read(pq, conninfo, &string))
+        options = pq->PQconninfoParse(string.conninfo.data, NULL);
+    found = options != NULL && find_file(options, matches, file);
+    if (options != NULL)
+        pq->PQconninfoFree(options);
+    db_string_release(&string);
+    return found;
 }

@@ -318,7 +318,10 @@ enum status setup_database(const struct setup *s, const struct conf *conf,
     status = open_url(url, schema, &db, false);
     if (status != ST_OK)
         return status;
-    status = make_tables(s, db, NULL, chosen);
+    if (conf == NULL)
+        status = setup_check_access(s);
+    if (status == ST_OK)
+        status = make_tables(s, db, NULL, chosen);
     if (status == ST_OK)
         status = setup_warn_of_dump(db);
     db_free(db);

@@ -628,6 +628,8 @@ static enum status take_all(const struct command *c, struct setup *s, struct inp
         status = setup_claim_urls(s, conf);
     if (status == ST_OK && conf == NULL)
         status = take_database(c, s, in);
+    if (status == ST_OK && conf == NULL)
+        status = setup_check_paths(s);
     if (status == ST_OK)
         status = setup_reach_database(s, conf);
     if (status == ST_OK)

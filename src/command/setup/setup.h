@@ -120,6 +120,11 @@ enum status setup_check_database(const struct setup *s, const struct conf *conf)
 enum status setup_database(const struct setup *s, const struct conf *conf,
                            char chosen[SETUP_SCHEMA_MAX]) MUST_CHECK;
 
+/* For root and a new configuration. The first fails if s->database names a file by a path that
+ * leads the services elsewhere, and the second if s->user cannot connect with it. */
+enum status setup_check_paths(const struct setup *s) MUST_CHECK;
+enum status setup_check_access(const struct setup *s) MUST_CHECK;
+
 /* Returns whether the database is on a local server that runs, but does not start at boot. */
 bool setup_database_is_disabled(const struct setup *s, const struct conf *conf) MUST_CHECK;
 /* Returns whether a dispatcher runs as a daemon for the existing configuration. */

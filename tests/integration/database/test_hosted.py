@@ -203,6 +203,45 @@ class Hosted(unittest.TestCase):
                     self.assertNotIn("hush", printed)
                     self.assertNotIn("PostgreSQL is running", printed)
 
+    def setup_as_root(self, database, **where):
+        """Returns the exit code, the output, and whether setup has written the configuration."""
+        self.put("secret", hook.SECRET)
+        conf = self.home / ".hookonce.conf"
+        return (*self.command("setup", "--yes", "--config", conf, "--user", "me", "--server", "none", "--endpoint", "billing", "--path", hook.PATH,
+                              "--secret", "file:%s/secret" % self.home, "--database", database, user=0, **where), conf.exists())
+
+    def test_root_s_setup_refuses_a_path_that_only_root_resolves(self):
+        root = self.directory("root", 0, 0o700)
+        shutil.copy(self.ca.path, root / "ca.pem")
+        for path in "ca.pem", "./ca.pem", "~/ca.pem":
+            with self.subTest(path):
+                code, printed, written = self.setup_as_root(self.url + "?sslmode=verify-full&sslrootcert=" + path, cwd=root)
+                self.assertEqual((code, written), (3, False), printed)
+                self.assertIn("copy it to /etc/hookonce.ca.pem, and write sslrootcert=/etc/hookonce.ca.pem", printed)
+
+    def test_root_s_setup_writes_only_a_configuration_that_connects(self):
+        root, shared = self.directory("root", 0, 0o700), self.directory("shared", 0)
+        for directory in root, shared:
+            self.put("ca.pem", self.ca.path, directory=directory)
+        self.put(".pgpass", "*:*:*:me:hush\n", directory=root)
+        verified = self.url + "?sslmode=verify-full&sslrootcert=%s/ca.pem"
+        for database, cause in (verified % root, "ca.pem cannot be read by me"), (self.keywords + "user=me", "no password supplied"):
+            with self.subTest(database):
+                code, printed, written = self.setup_as_root(database)
+                self.assertEqual((code != 0, written), (True, False), printed)
+                self.assertRegex(printed, "(?s)the services' user me cannot: .*%s.*sslrootcert=/etc/hookonce.ca.pem" % cause)
+        code, printed, _ = self.setup_as_root(verified % shared)
+        self.assertEqual(code, 0, printed)
+        self.assertEqual(self.deliver().word, "ignored")
+
+    def test_root_s_setup_knows_that_systemd_hides_home_directories(self):
+        under_systemd = 'mount -t tmpfs tmpfs /run; mkdir -p /run/systemd/system; exec "$@"'
+        run = subprocess.run(["unshare", "-m", "sh", "-ec", under_systemd, "sh", hook.OPERATOR, "setup", "--yes", "--dry-run", "--server", "none",
+                              "--database", "host=127.0.0.1 port=%d sslrootcert=/home/me/ca.pem" % self.port],
+                             env=self.environment(), capture_output=True, text=True)
+        self.assertEqual(run.returncode, 3, run.stderr)
+        self.assertIn("systemd hides home directories from them: copy it to /etc/hookonce.ca.pem", run.stderr)
+
     def test_a_missing_file_is_not_blamed_for_another_failure(self):
         for url, cause in (self.url.replace("hush", "wrong"), "28P01"), (self.url.replace(str(self.port), str(hook.free_port())), "refused"):
             printed = self.command("list", "--database", url + "?sslcrl=/absent")[1]
