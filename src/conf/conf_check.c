@@ -115,12 +115,11 @@ static void note_plain_hash(struct conf_reader *r, const struct conf_endpoint *e
 {
     if (!e->own.jwt.on && e->own.algorithm == ALGORITHM_HMAC &&
         scheme_signs(&e->own, SCHEME_SECRET_PART))
-        conf_note(
-            r, line_of(e, "signed"),
-            "signed has " SCHEME_SECRET_PART
-            ", but the signature is still an HMAC: a plain hash of fields and "
-            "the secret is not supported, and would reject every delivery. For such a provider, remove the signature's keys and end "
-            "path with /" SCHEME_SECRET_PART);
+        conf_note(r, line_of(e, "signed"),
+                  "signed has " SCHEME_SECRET_PART ", but the signature is still an HMAC: a plain "
+                  "hash of fields and the secret is not supported, and would reject every "
+                  "delivery. For such a provider, remove the signature's keys and end path "
+                  "with /" SCHEME_SECRET_PART);
 }
 
 static const char *first_header(const struct scheme_place *rules)
