@@ -139,7 +139,7 @@ enum status names_no_forward(enum status status, const struct conf *conf, const 
     if (list.len > 0)
         return report_unknown(status, "forward", name, "its forwards", &list);
     list_endpoints(conf, &list);
-    return report_unknown(status, "forward", name, "none of its endpoints has a forward", &list);
+    return report_unknown(status, "forward", name, "its forwards: none; its endpoints", &list);
 }
 
 enum status names_no_sink(enum status status, const struct conf *conf, const char *name)

@@ -82,7 +82,7 @@ class UnknownNames(hook.Case):
         self.check(FORWARDS, "forward typo; its forwards: billing")
         self.check(SINKS, "sink typo; its sinks: billing")
         self.configure("")
-        self.check(FORWARDS, "forward typo; none of its endpoints has a forward: billing, code")
+        self.check(FORWARDS, "forward typo; its forwards: none; its endpoints: billing, code")
         self.check(SINKS, "sink typo; its sinks: none")
 
     def test_a_pause_that_holds_nothing_says_so(self):

@@ -56,7 +56,7 @@ class SendEvent(Forward):
         self.assertFails(2, "either files or", *valid, "file.json")
         self.assertFails(2, "--forged applies only to files", *valid, "--forged")
         self.assertFails(2, "no endpoint typo", *valid, "--endpoint", "typo")
-        self.assertFails(2, "no forward typo; none of its endpoints has a forward: billing", *valid, "--sink", "typo")
+        self.assertFails(2, "no forward typo; its forwards: none; its endpoints: billing", *valid, "--sink", "typo")
         self.assertFails(1, "not found", "--event", "evt_'2", *valid[2:])
         self.app.answer = lambda request: (500, {}, b"no such order")
         self.assertFails(1, "500 no such order evt_1", *valid)
