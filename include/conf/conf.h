@@ -237,6 +237,10 @@ struct conf {
     const char *source; /* the file, or "the environment" */
     const char *site;   /* its name in a directory of sites; NULL: not read from one */
     const char *notes;  /* warnings about the file, as # comment lines; NULL: none */
+    /* The first of them for which hookonce config fails; NULL: none. Other programs accept the
+     * file, as earlier releases did, so that an upgrade does not stop deliveries. */
+    const char *mistake;
+    int mistake_line;
     const char *database;
     struct conf_secret written_database; /* only if written as env:NAME or file:PATH */
     bool holds_secret;  /* the file has a literal secret, so it must not be world-readable */

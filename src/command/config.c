@@ -100,6 +100,9 @@ static enum status print_conf(struct command *c)
     if (!buf_failed(&out) && out.len > 0)
         fputs(out.data, stdout);
     buf_release(&out);
+    if (c->conf->mistake != NULL)
+        return cmd_fail(ST_CONF, "%s:%d: %s", c->conf->source, c->conf->mistake_line,
+                        c->conf->mistake);
     return ST_OK;
 }
 

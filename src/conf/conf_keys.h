@@ -115,6 +115,9 @@ void conf_note(struct conf_reader *r, int line, const char *what);
 /* Returns what a value was probably meant to say instead, as a phrase to follow the key's name;
  * NULL if it looks right. Never quotes the value. */
 const char *conf_warning(const struct conf_key *key, const char *value) MUST_CHECK;
+/* Warns if the value has {secret} where it is not substituted, and keeps that as conf->mistake. */
+void conf_note_literal_secret(struct conf_reader *r, const struct conf_key *key,
+                              const char *spelling, const char *value);
 /* Warns about a sink's types that are separated by spaces, which depends on its provider. */
 void conf_note_types(struct conf_reader *r, const struct conf_sink *sink);
 /* Returns whether there is no fatal error so far, and none in the current section. */

@@ -287,6 +287,7 @@ static void set_key(struct conf_reader *r, const struct conf_key *key, const cha
 
     if (strstr(value, "\xc2\xa0") != NULL)
         conf_note(r, r->target.line, "this value contains a no-break space: retype it");
+    conf_note_literal_secret(r, key, spelling, value);
     if (wrong != NULL) {
         conf_error(r, r->target.line, "%s %s%s", spelling, wrong,
                    placeholder_has_variable(value) ? "; variables are not expanded" : "");

@@ -1,7 +1,6 @@
 /* Parses and prints the value of a key according to its type: durations, sizes, switches, words,
  * strings and secrets. Also records the errors and warnings of a configuration. */
 #include "common/audience.h"
-#include "common/text.h"
 #include "conf_keys.h"
 #include "conf_paths.h"
 
@@ -310,21 +309,6 @@ static bool parse_size(const struct conf_key *key, const char *value, size_t *ou
     return true;
 }
 
-/* Returns whether a value has {secret} although its key would take that literally. ${secret} and
- * {{secret}} are variables (placeholder.c), and a command may quote text for another program. */
-static bool has_unsubstituted_secret(const struct conf_key *key, const char *value)
-{
-    const char *foreign = text_has_word("command sendmail", key->name) ? "${'\"" : "${";
-
-    if (text_has_word("path claim signed", key->name))
-        return false;
-    for (const char *at = value; (at = strstr(at, SCHEME_SECRET_PART)) != NULL; at++) {
-        if (at == value || strchr(foreign, at[-1]) == NULL)
-            return true;
-    }
-    return false;
-}
-
 const char *conf_set(const struct conf_key *key, struct conf_target *t, const char *value)
 {
     void *at = value_address(key, t);
@@ -332,9 +316,6 @@ const char *conf_set(const struct conf_key *key, struct conf_target *t, const ch
 
     if (wrong != NULL)
         return wrong;
-    if (has_unsubstituted_secret(key, value))
-        return "has " SCHEME_SECRET_PART ", which is not substituted in this key: write the value "
-               "itself, or, for a secret, a URL or a header's value, env:NAME or file:PATH";
     switch (key->type) {
     case CONF_SWITCH:
         return parse_switch(value, at) ? NULL : key->wrong;

@@ -213,6 +213,40 @@ static const struct {
     {"header reply challenge_answer", NULL, true},
 };
 
+/* Returns whether a value has {secret} although its key would take that literally. ${secret} and
+ * {{secret}} are variables (placeholder.c), and a command may quote text for another program. */
+static bool has_unsubstituted_secret(const struct conf_key *key, const char *value)
+{
+    const char *foreign = text_has_word("command sendmail", key->name) ? "${'\"" : "${";
+
+    if (text_has_word("path claim signed", key->name))
+        return false;
+    for (const char *at = value; (at = strstr(at, SCHEME_SECRET_PART)) != NULL; at++) {
+        if (at == value || strchr(foreign, at[-1]) == NULL)
+            return true;
+    }
+    return false;
+}
+
+void conf_note_literal_secret(struct conf_reader *r, const struct conf_key *key,
+                              const char *spelling, const char *value)
+{
+    struct conf *conf = r->target.conf;
+    char note[CONF_ERROR_MAX];
+
+    if (!has_unsubstituted_secret(key, value))
+        return;
+    snprintf(note, sizeof(note),
+             "%s has " SCHEME_SECRET_PART ", which is not substituted in this key: write the value "
+             "itself, or, for a secret, a URL or a header's value, env:NAME or file:PATH",
+             spelling);
+    conf_note(r, r->target.line, note);
+    if (conf->mistake == NULL) {
+        conf->mistake = conf_keep(conf, note);
+        conf->mistake_line = r->target.line;
+    }
+}
+
 const char *conf_warning(const struct conf_key *key, const char *value)
 {
     const char *warning = NULL;

@@ -1,4 +1,4 @@
-"""{secret} in a configuration is substituted, or refused. It is never sent or compared as it stands."""
+"""{secret} in a configuration is substituted, or hookonce config refuses it."""
 from scheme_case import Shape, mac
 
 SECRET = "s3cret-Token_1"
@@ -13,6 +13,11 @@ class SecretPlaceholder(Shape):
                       "[sink s]\ntype = http\nurl = http://127.0.0.1:1/\nsecret = {secret}", "[alerts]\nwebhook = https://chat.test/{secret}"):
             with self.subTest(lines):
                 self.assertRegex(self.refused(ENDPOINT + lines + "\n"), "has {secret}, which is not substituted in this key: write .* file:PATH")
+
+    def test_an_upgrade_does_not_stop_deliveries(self):
+        """Earlier releases took it literally."""
+        responder, body = self.start(ENDPOINT + "forward = http://127.0.0.1:1/{secret}\n"), b'{"id": "1"}'
+        self.assertAnswer(self.send(responder, "/t", body, {"HTTP_X_SIGN": mac(SECRET, body).hex()}), 200, "accepted")
 
     def test_a_command_keeps_its_own_syntax(self):
         self.configure(ENDPOINT + "[sink s]\ntype = exec\ncommand = sh -c \"jq '{secret}'; echo ${secret}\"\n")
