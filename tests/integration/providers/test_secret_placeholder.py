@@ -10,9 +10,10 @@ class SecretPlaceholder(Shape):
         for lines in ("prefix = {secret}:", "signed = {url}{body}\nurl = https://shop.test/t/{secret}", "reply = OK {secret}", "type = is:{secret}",
                       'challenge = body:c\nchallenge_answer = {"token":"{secret}"}', "verify_token = {secret}", "forward = http://127.0.0.1:1/{secret}",
                       "forward = http://127.0.0.1:1/\nheader = Authorization: Bearer {secret}", "[sink s]\ntype = exec\ncommand = deploy --token={secret}",
-                      "[sink s]\ntype = http\nurl = http://127.0.0.1:1/\nsecret = {secret}", "[alerts]\nwebhook = https://chat.test/{secret}"):
+                      "[alerts]\nwebhook = https://chat.test/{secret}"):
             with self.subTest(lines):
                 self.assertRegex(self.refused(ENDPOINT + lines + "\n"), "has {secret}, which is not substituted in this key: write .* file:PATH")
+        self.assertIn("is a placeholder", self.refused(ENDPOINT + "[sink s]\ntype = http\nurl = http://127.0.0.1:1/\nsecret = {secret}\n"))
 
     def test_an_upgrade_does_not_stop_deliveries(self):
         """Earlier releases took it literally."""

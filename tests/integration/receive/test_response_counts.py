@@ -65,7 +65,7 @@ class FastCgi(Counted):
         self.assertEqual(r.stop(), [0, 0])
         self.assertEqual(self.rows(), {
             ("billing", "200", "processed", "1"), ("billing", "200", "duplicate", "2"),
-            ("billing", "400", "signature_mismatch", str(FORGED)), ("billing", "500", "schema_missing", "2"),
+            ("billing", "400", "signature_mismatch", str(FORGED)), ("billing", "500", "handler_failed", "2"),
             ("shop", "401", "signature_missing", "1")})
         self.assertIn('relation "members" does not exist',
                       self.db.one("SELECT last_error FROM webhook_answers WHERE status = 500 LIMIT 1"))
@@ -195,7 +195,7 @@ class Alarms(Counted):
         self.assertEqual(self.check()[0], 0)
         for _ in range(30):
             self.assertEqual(r.request(hook.signed(bad), bad).status, 500)
-        hook.wait_for(lambda: "billing: 30 failed (schema_missing: 42P01 relation" in self.check()[1], 60)
+        hook.wait_for(lambda: "billing: 30 failed (handler_failed: 42P01 relation" in self.check()[1], 60)
         self.assertEqual(self.check()[0], 2)
         self.assertEqual(self.check("--crit-failed", "40")[0], 1)
         self.assertEqual(self.check("--crit-failed", "40", "--warn-failed", "40")[0], 0)
