@@ -36,17 +36,20 @@ static enum status check_known(struct command *c)
 {
     struct db_rows *others = NULL;
     enum status status = ST_OK;
+    bool reported;
 
     if (c->conf == NULL && c->config != NULL)
         status = cmd_conf(c->config, CONF_NO_SECRETS, &c->conf);
     if (status != ST_OK || (c->conf != NULL && !conf_endpoint_removed(c->conf, c->args[0])))
         return status;
-    (void)names_warn_endpoint(c, c->args[0]);
+    reported = names_warn_endpoint(c, c->args[0]);
     status = events_other_endpoints(c->db, c->args[0], &others);
     if (status == ST_OK && db_rows_count(others) > 0)
-        status =
-            cmd_fail(ST_REFUSED, "endpoint %s is not configured and has no events: check the name",
-                     c->args[0]);
+        status = reported
+                     ? ST_REFUSED
+                     : cmd_fail(ST_REFUSED,
+                                "endpoint %s is not configured and has no events: check the name",
+                                c->args[0]);
     db_rows_free(others);
     return status;
 }
