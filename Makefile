@@ -445,9 +445,9 @@ check-format:
 check-man:
 	mandoc -T lint -W warning $(MAN)
 
-# Parameters have names, except in the receive statement, whose positions are an interface for handlers in C.
+# Parameters have names, except in the effects of users' handlers in C.
 check-sql:
-	@awk -v lint=1 -f src/postgres/statements.awk $(filter-out src/inbox/receive.sql src/inbox/handler_%,$(call in_src,sql))
+	@awk -v lint=1 -f src/postgres/statements.awk src/inbox/handler_invoice.sql $(filter-out src/inbox/handler_%,$(call in_src,sql))
 	@python3 tests/tools/queue_sql.py db/schema.sql $(filter src/outbox/% src/admin/message% src/admin/backlog%,$(call in_src,sql))
 
 # Every header compiles alone.

@@ -60,7 +60,6 @@ struct delivery {
     const char *db_error;   /* the database's error, or "" */
     const char *conf_error; /* what is wrong with the configuration, or "" */
     bool stored;            /* committed in a batch */
-    bool left_out;          /* a batch's statement left it out */
     bool gathered;          /* its process took it together with others, and it may have waited */
     int tries;              /* tries to store */
     int losses;             /* tries that lost the database session */

@@ -1,4 +1,4 @@
-/* forward_rules.h: tells the SQL function hookonce_forward (db/019_forwards.sql) which sinks an
+/* forward_rules.h: tells the SQL function hookonce_forward (db/schema.sql) which sinks an
  * endpoint forwards to. The endpoint must be free of configuration errors. */
 #ifndef HOOKONCE_FORWARD_RULES_H
 #define HOOKONCE_FORWARD_RULES_H

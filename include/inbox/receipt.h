@@ -10,7 +10,8 @@
 #include <stdint.h>
 
 /* Why a thin event is parked whose handler needs the object (it raised SQLSTATE HK002). hookonce
- * reconcile fetches the object and applies the event. Queries compare last_error with this text. */
+ * reconcile fetches the object and applies the event. Queries compare park_reason with this text.
+ */
 #define PARK_WANTS_OBJECT "its object is wanted: run hookonce reconcile"
 
 /* How an SQL function is bound to an event's type. */
@@ -35,12 +36,8 @@ struct receipt {
     const struct event *event;
     const struct handler *handler; /* the handler in C; NULL: none */
     enum receipt_row row;
-    int attempt;      /* with ROW_CLAIMED */
+    int attempt;      /* with ROW_CLAIMED; otherwise 0 */
     bool had_handler; /* a handler has failed on it, so without one it is parked, not ignored */
-
-    /* A prediction, which allows a shorter statement or a shared transaction. The statement checks
-     * it, so a wrong one costs only time. */
-    enum binding expected;
 
     /* With ROW_NEW: */
     const char *request; /* the request context in JSON; NULL: none */
@@ -48,7 +45,6 @@ struct receipt {
     bool forwards;       /* rules has the member "forward" (forward_rules.h) */
     bool ordered;        /* a forward may lock its aggregate until COMMIT */
     bool test;           /* may be test traffic, which its outbox messages must inherit */
-    bool left_out;       /* a batch's statement has just returned no row for the event */
 };
 
 enum outcome {
@@ -66,7 +62,7 @@ const char *outcome_word(enum outcome outcome);
 /* The binding that a statement found. */
 struct binding_run {
     enum binding binding; /* BINDING_UNKNOWN: the statement did not tell */
-    int64_t us;           /* the statement's duration at the server; 0: no function ran */
+    int64_t us;           /* the time that the server took; 0: no function ran */
 };
 
 /* The result of a delivery that succeeded. */

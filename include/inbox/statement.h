@@ -1,22 +1,13 @@
-/* statement.h: turns events into the text and the parameters of the receive statement
- * (receive.sql), and reads its result. A text is joined once and kept for the process's life.
- * Never uses a session. */
+/* statement.h: the receive statement (receive.sql) as C sees it: binds events to its parameters,
+ * and reads its result. Never uses a session. */
 #ifndef HOOKONCE_STATEMENT_H
 #define HOOKONCE_STATEMENT_H
 
 #include "common/compiler.h"
 #include "common/status.h"
 #include "inbox/receipt.h"
-#include "postgres/db.h"
-
-/* The numbers of some parameters; receive.sql lists them all. */
-enum {
-    PARAM_PROVIDER = 1,
-    PARAM_REQUEST = 9,
-    PARAM_RULES = 10,
-    PARAM_LAST_OF_EFFECT = 24,
-    PARAM_OLDER_ID = 31
-};
+#include "postgres/db_arrays.h"
+#include "postgres/db_named.h"
 
 /* What the statement is to do with an event. */
 enum action {
@@ -28,85 +19,84 @@ enum action {
     ACTION_PARK,             /* park it with a review */
 };
 
-/* The states of receive.sql for each kind of binding; NULL leaves the event out. */
-struct item_states {
-    const char *if_unbound, *if_bound, *if_shared;
+/* Which bound functions may run in the statement's transaction. The statement leaves an event out
+ * if its function may not. */
+enum functions {
+    FUNCTIONS_ANY,    /* the event has the transaction to itself */
+    FUNCTIONS_SHARED, /* those whose binding allows other events in their transaction */
+    FUNCTIONS_NONE,
 };
 
-/* The optional parts of a statement. */
-struct statement_needs {
-    bool binding;       /* look for a bound function */
-    bool exact_only;    /* no pattern applies, because the event has a handler in C */
-    bool renamed;       /* the type has a previous name, which may be the bound one */
-    bool update;        /* the receipt is stored already */
-    bool older_id;      /* look for a receipt under the event's older id */
-    const char *effect; /* of a handler in C, or for a parked event; NULL: none */
-    bool call;          /* call a bound function */
-    bool forward;
+/* Returns the least that lets an event with this binding be applied. */
+enum functions functions_for(enum binding binding);
+
+/* A row of the statement's result. */
+struct receive_row {
+    int n;       /* the event's place, as given to statement_add */
+    bool stored; /* false: the statement left the event out, and outcome means nothing */
+    enum outcome outcome;
+    bool awaits_attempt; /* the receipt is due for its first attempt */
+    bool forwarded;
+    bool other_body; /* set by duplicates.h: the body differs from the receipt's */
+    struct binding_run run;
 };
+struct receive_row receive_row(const struct db_rows *rows, int row);
+/* Returns the outcome for the response: accepted while a forward is pending, and duplicate if
+ * nothing was stored. */
+enum outcome receive_outcome(const struct receive_row *row);
 
 /* One event in a statement. It owns no memory, but must not be moved after item_prepare. */
 struct receive_item {
     /* Set by the caller: */
     struct receipt receipt;
     enum action action;
+    enum functions functions;
     const char *reason;        /* for ACTION_IGNORE and ACTION_FAIL */
+    int64_t backoff_us;        /* for ACTION_FAIL: until a worker may try again */
     struct park parked;        /* for ACTION_PARK; item_prepare fills it for an unreadable event */
-    int64_t delay_us;          /* until a worker may claim the receipt */
     bool has_no_older_receipt; /* the event's older id is known not to identify it */
+    bool joins_previous;       /* in a pipeline: it shares the previous item's statement */
 
     /* Set by item_prepare: */
-    struct item_states states;
-    struct statement_needs needs;
+    const char *effect;         /* of its handler in C, or the review that parks it; NULL: none */
+    struct db_params arguments; /* of that effect */
     char last_error[DB_ERROR_MAX + 8];
-    struct db_params params;
-    int last_of_effect; /* the number of the effect's last parameter */
-    const char *sql;    /* the statement for this event alone */
 
-    /* Set from the result: */
-    bool done; /* false: the statement left the event out, or has not been committed */
-    enum outcome outcome;
-    bool forwarded, other_body;
-    struct binding_run run;
+    /* Set after COMMIT: */
+    struct receive_row row;
 };
 
-/* Chooses the states and the effect, and lets the handler in C read the event. ST_NOMEM. */
+/* Chooses the effect, and lets the handler in C read the event. ST_NOMEM. */
 enum status item_prepare(struct receive_item *item) MUST_CHECK;
 /* Returns whether the statement parks the prepared item, unless a function is bound. */
 bool item_parks(const struct receive_item *item) MUST_CHECK;
-/* Reads the item's rows of a result. */
-void item_read(struct receive_item *item, const struct db_rows *rows);
-/* Marks the item as a duplicate that another statement has counted. */
-void item_duplicate(struct receive_item *item, bool other_body);
-/* Overwrites *result. An item that is not done counts as a duplicate. */
+/* Returns whether two prepared items for new receipts can be in one statement. */
+bool items_can_share(const struct receive_item *a, const struct receive_item *b) MUST_CHECK;
+/* Overwrites *result. */
 void item_result(const struct receive_item *item, struct receive_result *result);
 
-/* A row of the receive statement's result. It points into the rows. */
-struct receive_row {
-    const char *event_id;
-    bool forward; /* the row only says that the event has a forward */
-    enum outcome outcome;
-    bool paused; /* accepted, but held because its endpoint is paused */
-    struct binding_run run;
+/* A list of events on its way into the statement. A zeroed struct is empty. */
+struct statement {
+    const char *list_request; /* the request context, if all events have this one; or NULL */
+    const char *effect;
+    bool reads_bindings;
+    struct db_arrays events, arguments, actions;
+    struct db_params params;
 };
-struct receive_row receive_row(const struct db_rows *rows, int row);
 
-/* Returns the text of a receive statement; NULL without memory. */
-enum statement_input { INPUT_EVENT, INPUT_BATCH, INPUT_LIST };
-const char *statement_text(enum statement_input input,
-                           const struct statement_needs *needs) MUST_CHECK;
+/* Appends a copy of a prepared item. Its id must be greater than the previous item's, by strcmp.
+ * n: its place in the order in which the events are forwarded and applied, from 1. */
+void statement_add(struct statement *s, const struct receive_item *item, int n);
+/* Fills *bound, which points into s and into common: any of the items, for what they all share.
+ * The text lives as long as the process. ST_NOMEM. */
+enum status statement_bind(struct statement *s, const struct receive_item *common,
+                           struct db_statement *bound) MUST_CHECK;
+/* Prepares the item, and binds it as a list of one. ST_NOMEM. */
+enum status statement_of_one(struct statement *s, struct receive_item *item,
+                             struct db_statement *bound) MUST_CHECK;
+void statement_release(struct statement *s);
 
-/* Sets $1 to $5: the key, the type and the payload. */
-void statement_set_event(struct db_params *params, const struct receipt *receipt);
-/* Adds the bytes that are to be stored beside the payload, or NULL. */
-void statement_add_bytes(struct db_params *params, const struct receipt *receipt);
-/* Adds NULLs up to the last parameter that an effect may use. */
-void statement_pad_effect(struct db_params *params);
-
-/* Returns a statement that chooses bindings as the receive statement does; NULL without memory.
- * before ends with a WITH query "hookonce_given" that has the columns provider, event_type and
- * has_c_handler. after reads the query "bound", which adds handler and shared_transaction. Both
- * must be constants. A binding to a type's previous name is not found. */
-const char *statement_with_binding(const char *before, const char *after) MUST_CHECK;
+/* Returns the bytes that are to be stored beside the receipt's payload, or NULL. */
+struct db_arg statement_raw_body(const struct receipt *receipt);
 
 #endif

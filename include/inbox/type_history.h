@@ -1,7 +1,7 @@
 /* type_history.h: how the last events of each endpoint and type were applied, for responders and
- * workers. It predicts the cheapest statement, and which functions are too slow for a batch. Every
- * statement checks the bindings itself, so a wrong prediction costs only time. A zeroed struct is
- * empty. */
+ * workers. It tells a batch which events need a transaction of their own, and which functions are
+ * too slow for it. The receive statement looks up the bindings itself, so an outdated record costs
+ * only time. A zeroed struct is empty. */
 #ifndef HOOKONCE_TYPE_HISTORY_H
 #define HOOKONCE_TYPE_HISTORY_H
 

@@ -15,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DB_PARAMS_MAX 32
+#define DB_PARAMS_MAX 34
 #define DB_ERROR_MAX  512
 #define DB_WHY_MAX    480
 #define DB_BATCH_MAX  16
@@ -49,6 +49,8 @@ void db_int(struct db_params *p, int64_t value);
 void db_int_null(struct db_params *p);
 /* Adds a boolean: -1 is NULL, 0 false, any other value true. */
 void db_bool(struct db_params *p, int value);
+/* Adds all parameters of more, which must outlive p. */
+void db_params_append(struct db_params *p, const struct db_params *more);
 
 /* Time limits of one transaction. The transaction also sets the role and the search_path that
  * connection string, role and database give, with the schema of db_set_schema first: behind a
@@ -59,6 +61,7 @@ struct db_limits {
     bool trial;       /* a dry run: REPEATABLE READ, left open, never committed */
     bool by_index;    /* plan index scans even for tables that are small now */
     bool fixed_plan;  /* like by_index, but without bitmap scans, and planned once for a session */
+    bool own_plan;    /* never prepared, so that it is planned for its parameters' values */
     bool expendable;  /* writes nothing that must last, so its COMMIT needs no precautions */
 };
 
@@ -206,6 +209,9 @@ uint64_t db_statements_completed(const struct db *db);
 bool db_disk_full(const char *error) MUST_CHECK;
 #define DB_DISK_FULL        "the database's disk is full"
 #define DB_DISK_FULL_ADVICE "enlarge the database's disk or free space on it; purge cannot do that"
+
+/* Returns whether the last failure was a wait for a lock beyond lock_ms. */
+bool db_lock_timed_out(const struct db *db) MUST_CHECK;
 
 /* Returns whether the connection string names a search_path. */
 bool db_names_path(const struct db *db);

@@ -9,15 +9,19 @@
 struct db_arrays {
     int rows, columns;
     unsigned type[DB_PARAMS_MAX];
+    bool has_value[DB_PARAMS_MAX];
     struct buf data[DB_PARAMS_MAX];
 };
 
-/* Appends the parameters from the index first on. A column has the same type in all rows, and is
- * NULL in a row that is too short. A lack of memory is reported by db_arrays_bind. */
-void db_arrays_add(struct db_arrays *arrays, const struct db_params *row, int first);
+/* Appends a row. A column has the same type in all rows, and is NULL in a row that is too short. */
+void db_arrays_add(struct db_arrays *arrays, const struct db_params *row);
+/* Returns whether memory ran out while rows were added. */
+bool db_arrays_failed(const struct db_arrays *arrays) MUST_CHECK;
 
-/* Adds the arrays to params, which then points into them. ST_NOMEM. */
-enum status db_arrays_bind(struct db_arrays *arrays, struct db_params *params) MUST_CHECK;
+/* Adds arrays that have not failed to params, which then points into them. An array of nothing but
+ * NULLs is sent as NULL, which costs the server less. Subscripts and unnest beside another array
+ * read the two alike. */
+void db_arrays_bind(struct db_arrays *arrays, struct db_params *params);
 
 void db_arrays_release(struct db_arrays *arrays);
 

@@ -1,7 +1,7 @@
 /* renamed_type.h: event types that an earlier release stored under a less specific name. Bindings,
  * filters and rules that select the previous name go on selecting the event.
  *
- * A type is renamed by putting a word and ":" before it. inbox/receive.sql relies on that, and
+ * A type is renamed by putting a word and ":" before it. inbox/redelivery.sql relies on that, and
  * takes the previous name from the type itself. Owns nothing; all texts are constants. */
 #ifndef HOOKONCE_RENAMED_TYPE_H
 #define HOOKONCE_RENAMED_TYPE_H

@@ -1,6 +1,10 @@
 /* Round trips, statements and commits are most of what a delivery costs, and after an outage many
- * deliveries arrive at once. If their common transaction fails, each gets a transaction of its own,
- * so a failure harms no other delivery. A batch that turns slow is given up. */
+ * deliveries arrive at once. A batch puts them into as few statements as it can, and sends those in
+ * one round trip. If a statement fails, each of its deliveries gets one of its own, so a failure
+ * harms no other delivery. A batch that turns slow is given up.
+ *
+ * Each statement is a transaction. It locks all its receipts in key order, and then the objects of
+ * its events in the order of their ids, so batches, lists and single deliveries cannot deadlock. */
 #include "inbox/batch.h"
 
 #include "common/clock.h"
@@ -26,27 +30,10 @@ struct batch_item {
     struct plan plan;
     struct type_record *type; /* NULL: no handler runs */
     const char *object;       /* the id of the object that its handler locks, or "" */
-    bool separate;            /* needs a transaction of its own */
+    bool may_be_slow;         /* it runs a function by itself, or locks an ordered forward */
+    int statement;            /* the place of its statement in the round trip */
     struct receive_item item;
 };
-
-/* Sorts by object: all processes lock objects in the same order, so no deadlock arises. Separate
- * transactions follow in the order of arrival. */
-static int compare_items(const void *a, const void *b)
-{
-    const struct batch_item *x = *(struct batch_item *const *)a,
-                            *y = *(struct batch_item *const *)b;
-    int order = x->separate - y->separate;
-
-    if (order == 0 && !x->separate) {
-        order = strcmp(x->object, y->object);
-        if (order == 0)
-            order = strcmp(x->item.receipt.endpoint, y->item.receipt.endpoint);
-        if (order == 0)
-            order = strcmp(x->delivery->event.id, y->delivery->event.id);
-    }
-    return order != 0 ? order : (x > y) - (x < y);
-}
 
 /* Returns whether the delivery needs no query besides its statement, and then its plan. */
 static bool plan_batched(const struct delivery *d, struct plan *plan)
@@ -92,18 +79,52 @@ static bool describe(struct store_state *state, struct delivery *d, struct batch
 }
 
 /* Returns whether the item stays in the batch. A function runs here only if it is known to be
- * quick, and never while an ordered forward holds its lock (see receive_auto). Only the database
- * knows the aggregates of ordered forwards, so their locks cannot be sorted here. */
+ * quick, and never while an ordered forward holds its lock (see receive_auto). */
 static bool prepare(struct batch_item *b)
 {
-    struct receipt *receipt = &b->item.receipt;
     bool bound = b->type != NULL && type_history_is_bound(b->type);
 
-    if (bound && (receipt->ordered || type_history_room(b->type) == 1))
+    if (bound && (b->item.receipt.ordered || type_history_room(b->type) == 1))
         return false;
-    receipt->expected = bound ? b->type->binding : BINDING_NONE;
-    b->separate = receipt->ordered || receipt->expected == BINDING_OWN;
+    b->item.functions = bound ? functions_for(b->type->binding) : FUNCTIONS_NONE;
+    b->may_be_slow = b->item.functions == FUNCTIONS_ANY || b->item.receipt.ordered;
     return item_prepare(&b->item) == ST_OK && !item_parks(&b->item);
+}
+
+/* Returns whether the last of the items fits beside the earlier ones that are in its statement. */
+static bool last_fits(struct batch_item *const *all, int last)
+{
+    for (int i = 0; i < last; i++) {
+        if (all[i]->statement == all[last]->statement &&
+            !items_can_share(&all[i]->item, &all[last]->item))
+            return false;
+    }
+    return true;
+}
+
+static int compare_items(const void *a, const void *b)
+{
+    const struct batch_item *x = *(struct batch_item *const *)a,
+                            *y = *(struct batch_item *const *)b;
+    int order = x->statement - y->statement;
+
+    if (order == 0)
+        order = strcmp(x->object, y->object);
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+/* Puts each item into the first statement that it fits in, and sorts the items by statement and
+ * object. Those that may be slow come last, in the order of their arrival. */
+static void form_statements(struct batch_item **all, int count)
+{
+    for (int i = 0; i < count; i++) {
+        all[i]->statement = all[i]->may_be_slow ? count + i : 0;
+        while (!last_fits(all, i))
+            all[i]->statement++;
+    }
+    qsort(all, (size_t)count, sizeof(struct batch_item *), compare_items);
+    for (int i = 1; i < count; i++)
+        all[i]->item.joins_previous = all[i]->statement == all[i - 1]->statement;
 }
 
 /* Copies of one event all wait for the same receipt, so giving up early would help none of them. */
@@ -114,7 +135,7 @@ static struct db_limits limits_of(struct batch_item *const *all, int count)
     for (int i = 0; i < count; i++) {
         const struct delivery *d = all[i]->delivery;
         bool copy = strcmp(d->event.id, all[0]->delivery->event.id) == 0;
-        int most = copy && !all[i]->separate ? BATCH_MS : STATEMENT_MS;
+        int most = copy && !all[i]->may_be_slow ? BATCH_MS : STATEMENT_MS;
 
         if (all[i]->plan.mode == PLAN_AUTO && d->endpoint->deadline_ms < most)
             most = d->endpoint->deadline_ms;
@@ -152,32 +173,38 @@ static enum status commit_items(struct db *db, const struct db_limits *limits,
 {
     struct receive_item *items[DB_BATCH_MAX];
     enum status status;
-    int shared = 0;
 
-    for (int i = 0; i < count; i++) {
+    for (int i = 0; i < count; i++)
         items[i] = &all[i]->item;
-        shared += !all[i]->separate;
-    }
     *committed = 0;
     status = db_ready(db);
     if (status == ST_OK)
-        status = pipeline_commit(db, limits, items, count, shared, committed);
+        status = pipeline_commit(db, limits, items, count, false, committed);
     for (int i = 0; i < *committed; i++) {
-        all[i]->delivery->left_out = !all[i]->item.done;
-        if (all[i]->item.done)
+        if (items[i]->row.stored)
             mark_stored(all[i]);
-        if (all[i]->item.done && all[i]->type != NULL)
-            type_history_applied(all[i]->type, &all[i]->item.run);
+        if (all[i]->type != NULL)
+            type_history_applied(all[i]->type, &items[i]->row.run);
     }
     return status;
 }
 
-/* Leaves out each item that fails, and gives up at the first timeout. Returns false if the common
- * transaction failed, or after a timeout: a type's history does not show slow triggers. */
+/* Gives each item of the first statement a statement of its own. Returns how many it had. */
+static int split_statement(struct batch_item *const *all, int count)
+{
+    int n = 1;
+
+    while (n < count && all[n]->item.joins_previous)
+        all[n++]->item.joins_previous = false;
+    return n;
+}
+
+/* Leaves out each item that fails, and gives up at the first timeout. Returns false if a statement
+ * with several items failed, or after a timeout: a type's history does not show slow triggers. */
 static bool commit_all(struct db *db, struct batch_item *const *all, int count)
 {
     const struct db_limits limits = limits_of(all, count);
-    bool common_succeeded = true;
+    bool went_well = true;
 
     for (int at = 0, committed; at < count;) {
         enum status status = commit_items(db, &limits, all + at, count - at, &committed);
@@ -187,34 +214,30 @@ static bool commit_all(struct db *db, struct batch_item *const *all, int count)
             break;
         if (!db_connected(db) || status == ST_DB_TIMEOUT)
             return false;
-        if (all[at]->separate) {
+        if (split_statement(all + at, count - at) > 1)
+            went_well = false;
+        else
             at++;
-            continue;
-        }
-        common_succeeded = false;
-        for (int i = at; i < count; i++)
-            all[i]->separate = true;
     }
-    return common_succeeded;
+    return went_well;
 }
 
 /* Returns false if the session was lost, or the time is up. */
-static bool count_duplicates(struct db *db, struct batch_item **all, int count)
+static bool count_duplicates(struct db *db, struct batch_item *const *all, int count)
 {
     int statement_ms = limits_of(all, count).statement_ms;
     struct receive_item *items[DB_BATCH_MAX];
     enum status status;
 
-    qsort(all, (size_t)count, sizeof(struct batch_item *), compare_items);
     for (int i = 0; i < count; i++)
         items[i] = &all[i]->item;
     status = db_ready(db);
     if (status == ST_OK)
         status = duplicates_count_plain(db, statement_ms, items, count);
     for (int i = 0; i < count; i++) {
-        if (all[i]->item.done)
+        if (all[i]->item.row.stored)
             mark_stored(all[i]);
-        if (all[i]->item.done && all[i]->type != NULL)
+        if (all[i]->item.row.stored && all[i]->type != NULL)
             type_history_duplicate(all[i]->type);
     }
     return db_connected(db) && status != ST_DB_TIMEOUT;
@@ -232,7 +255,7 @@ static bool store_items(struct db *db, const struct store_state *state, struct b
         if (!all[i]->delivery->stored && prepare(all[i]))
             all[n++] = all[i];
     }
-    qsort(all, (size_t)n, sizeof(struct batch_item *), compare_items);
+    form_statements(all, n);
     return n < 2 || commit_all(db, all, n);
 }
 

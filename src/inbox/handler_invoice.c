@@ -1,7 +1,6 @@
 /* The built-in handlers for Stripe's invoices: each reads its event, and binds the parameters of
  * the one effect in handler_invoice.sql. */
 #include "inbox/handler.h"
-#include "inbox/statement.h"
 #include "provider/field.h"
 
 #include "inbox/handler_invoice.sql.h"
@@ -33,7 +32,7 @@ static enum field read_status(struct jsondoc *doc, const char **status)
     return FIELD_BAD;
 }
 
-/* Binds $11 to $17. status NULL: the invoice's own. */
+/* Binds the parameters of the effect. status NULL: the invoice's own. */
 static enum status bind_invoice(const struct event *event, const char *status, bool books,
                                 struct db_params *params, struct park *park)
 {
@@ -55,16 +54,10 @@ static enum status bind_invoice(const struct event *event, const char *status, b
         return handler_park(park, "data.object.amount_paid", "is not a 64-bit integer");
     if (amount < 0)
         return handler_park(park, "data.object.amount_paid", "is negative");
-    db_text(params, id);
-    db_text(params, customer);
-    db_text(params, status);
-    db_int(params, amount);
-    if (event->created > 0)
-        db_int(params, event->created);
-    else
-        db_int_null(params);
-    db_text(params, currency);
-    db_bool(params, books);
+    BIND(params, invoice_event, .invoice_id = TEXT(id), .customer = TEXT(customer),
+         .status = TEXT(status), .amount = INT(amount),
+         .created = event->created > 0 ? INT(event->created) : INT_NULL, .currency = TEXT(currency),
+         .is_payment = BOOL(books));
     return ST_OK;
 }
 

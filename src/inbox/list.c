@@ -5,6 +5,7 @@
 #include "inbox/pipeline.h"
 #include "inbox/receive.h"
 #include "plan.h"
+#include "postgres/wake.h"
 #include "receipt_key.h"
 
 #include <stdlib.h>
@@ -18,19 +19,12 @@ enum { ELEMENTS_PER_MS = 1, BYTES_PER_MS = 1000, CONTEXT_BYTES_PER_MS = 5000 };
  * processes keep writing and deleting the same receipts. */
 enum { PASSES = 4 };
 
-/* What is known about an element for the whole delivery. */
-struct element {
-    char *id;
-    bool first;  /* no earlier element has its id */
-    bool stored; /* its receipt is committed, or the element is counted as a duplicate */
-    enum outcome outcome;
-    bool other_body, forwarded;
-    bool pending; /* the effect has not been attempted, and this element may apply it */
-};
+/* How long the first pass waits for a lock, which a running handler may hold. */
+enum { LOCK_MS = 250 };
 
 /* An element while it is parsed. Only a few are at a time, to save memory. */
 struct parsed {
-    struct element *element;
+    struct receive_row *element;
     struct event event;
     struct plan plan;
     struct receive_item item;
@@ -41,12 +35,13 @@ struct list_job {
     struct delivery *delivery;
     struct receipt common;
     int count;
-    struct element *elements;
-    struct element **sent; /* the elements in the current statement */
-    int unidentified;      /* index of the first element without an id or type; -1: none */
-    size_t bytes;          /* of all elements */
-    bool has_written;      /* a transaction has written something */
-    int64_t until;         /* clock_ms at which the time for effects ends */
+    struct receive_row *elements; /* what has become of each */
+    struct event_key *keys;       /* sorted by id */
+    struct buf ids;               /* the texts of the keys */
+    int unidentified;             /* index of the first element without an id or type; -1: none */
+    size_t bytes;                 /* of all elements */
+    bool has_written;             /* a transaction has written something */
+    int64_t until;                /* clock_ms at which the time for effects ends */
     struct parsed window[DB_BATCH_MAX];
 };
 
@@ -68,69 +63,34 @@ static enum status parse_element(const struct list_job *job, int index, struct p
 
 /* Committing the receipts */
 
-static int compare_ids(const void *a, const void *b)
+/* Reads each element's id, and sorts the keys. */
+static enum status sort_keys(struct list_job *job)
 {
-    const struct element *x = *(struct element *const *)a, *y = *(struct element *const *)b;
-    int order = strcmp(x->id, y->id);
+    struct parsed *p = job->window;
+    enum status status = ST_OK;
+    const char *id;
 
-    return order != 0 ? order : (x > y) - (x < y);
-}
-
-static int compare_id_with(const void *id, const void *element)
-{
-    return strcmp(id, (*(struct element *const *)element)->id);
-}
-
-/* Sorts the sent elements by id and keeps the first element of each id, as the statement does.
- * Returns how many. */
-static size_t index_by_id(struct list_job *job, size_t count)
-{
-    size_t kept = 0;
-
-    qsort(job->sent, count, sizeof(struct element *), compare_ids);
-    for (size_t i = 0; i < count; i++) {
-        if (kept == 0 || strcmp(job->sent[i]->id, job->sent[kept - 1]->id) != 0)
-            job->sent[kept++] = job->sent[i];
-    }
-    for (size_t i = 0; i < kept; i++)
-        job->sent[i]->first = true;
-    return kept;
-}
-
-static void read_receipts(struct list_job *job, size_t ids, const struct db_rows *rows)
-{
-    for (int i = 0; i < db_rows_count(rows); i++) {
-        struct receive_row row = receive_row(rows, i);
-        struct element **found =
-            bsearch(row.event_id, job->sent, ids, sizeof(struct element *), compare_id_with);
-
-        if (found != NULL && row.forward) {
-            (*found)->forwarded = true;
-        } else if (found != NULL) {
-            (*found)->stored = job->has_written = true;
-            (*found)->outcome = row.outcome;
-            (*found)->pending = row.outcome == OUTCOME_ACCEPTED && !row.paused;
+    for (int i = 0; status == ST_OK && i < job->count; i++) {
+        status = parse_element(job, i, p);
+        if (status == ST_OK) {
+            buf_add(&job->ids, p->event.id, strlen(p->event.id) + 1);
+            job->bytes += p->event.len;
+            if (job->unidentified < 0 && receipt_key_is_missing(&p->event))
+                job->unidentified = i;
         }
+        event_release(&p->event);
     }
+    if (status != ST_OK || buf_failed(&job->ids))
+        return status != ST_OK ? status : ST_NOMEM;
+    id = job->ids.data;
+    for (int i = 0; i < job->count; i++, id += strlen(id) + 1)
+        job->keys[i] = (struct event_key){id, i};
+    pipeline_sort_keys(job->keys, job->count);
+    return ST_OK;
 }
-
-/* GCC's analyzer loses track of memory that is stored in an element of an array. */
-#pragma GCC diagnostic push
-#if __GNUC__ >= 10
-#pragma GCC diagnostic ignored "-Wanalyzer-malloc-leak"
-#endif
-/* The result names an element by its id, when its event has long been released. */
-static bool keep_id(struct element *e, const char *id)
-{
-    if (e->id == NULL)
-        e->id = strdup(id);
-    return e->id != NULL;
-}
-#pragma GCC diagnostic pop
 
 /* No handler runs in a list's statement: a slow or failing one must not hold up the others. */
-static enum status add_element(struct list_job *job, int index, bool again,
-                               struct item_arrays *list)
+static enum status add_element(struct list_job *job, int index, bool again, struct statement *list)
 {
     struct parsed *p = job->window;
     enum status status = parse_element(job, index, p);
@@ -138,17 +98,13 @@ static enum status add_element(struct list_job *job, int index, bool again,
     if (status == ST_OK) {
         if (p->item.action == ACTION_APPLY)
             p->item.action = ACTION_QUEUE_IF_HANDLED;
-        p->item.delay_us = index + 1;
         p->item.has_no_older_receipt = again;
-        status = keep_id(p->element, p->event.id) ? item_prepare(&p->item) : ST_NOMEM;
+        status = item_prepare(&p->item);
     }
     if (status == ST_OK) {
-        item_arrays_add(list, &p->item);
-        job->bytes += again ? 0 : p->event.len;
+        statement_add(list, &p->item, index + 1);
         if (item_parks(&p->item))
             job->delivery->result.parked = p->item.parked;
-        if (job->unidentified < 0 && receipt_key_is_missing(&p->event))
-            job->unidentified = index;
     }
     event_release(&p->event);
     return status;
@@ -165,76 +121,73 @@ static void allow_time_for(struct list_job *job, size_t elements)
         db_until(job->db, needed);
 }
 
-/* Runs the receive statement for the elements that are not stored yet. again: they were left out
- * before, and have no receipt under an older id. */
+static void read_receipts(struct list_job *job, const struct db_rows *rows)
+{
+    int whom = 0;
+
+    for (int i = 0; i < db_rows_count(rows); i++) {
+        struct receive_row row = receive_row(rows, i);
+
+        job->elements[row.n - 1] = row;
+        job->has_written |= row.stored;
+        whom |= pipeline_work_for(&row, ACTION_QUEUE);
+    }
+    wake_send(job->db, whom);
+}
+
+/* Runs the receive statement for the first element of each id that is not stored yet. again: they
+ * were left out before, and have no receipt under an older id. The statement's cached plan is made
+ * for a few events, and would take quadratic time for many. */
 static enum status receive_elements(struct list_job *job, bool again)
 {
-    struct item_arrays list = {.is_list = true};
+    const bool is_long = job->count > DB_BATCH_MAX;
+    const struct db_limits limits = {
+        .lock_ms = again ? 0 : LOCK_MS, .by_index = is_long, .own_plan = is_long};
+    const struct receive_item common = {.receipt = job->common, .functions = FUNCTIONS_NONE};
+    struct statement list = {.list_request = job->common.request};
     struct db_rows *rows = NULL;
+    struct db_statement bound;
     enum status status = ST_OK;
-    size_t count = 0;
 
-    for (int i = 0; status == ST_OK && i < job->count; i++) {
-        if (!job->elements[i].stored) {
-            job->sent[count++] = &job->elements[i];
-            status = add_element(job, i, again, &list);
-        }
+    for (const struct event_key *key = job->keys, *added = NULL;
+         status == ST_OK && key < job->keys + job->count; key++) {
+        if (job->elements[key->index].stored || (added != NULL && strcmp(added->id, key->id) == 0))
+            continue;
+        added = key;
+        status = add_element(job, key->index, again, &list);
     }
-    allow_time_for(job, count);
+    allow_time_for(job, (size_t)list.events.rows);
     if (status == ST_OK)
-        status = pipeline_commit_list(job->db, &job->common, &list, &rows);
+        status = statement_bind(&list, &common, &bound);
     if (status == ST_OK)
-        read_receipts(job, index_by_id(job, count), rows);
+        status = db_transaction(job->db, &limits, bound.sql, bound.params, &rows);
+    if (status == ST_OK)
+        read_receipts(job, rows);
     db_rows_free(rows);
-    item_arrays_release(&list);
+    statement_release(&list);
     return status;
 }
 
-static void read_redeliveries(struct list_job *job, const struct db_rows *rows)
-{
-    for (int row = 0; row < db_rows_count(rows); row++) {
-        struct element *e = job->sent[db_number(rows, row, REDELIVERY_POSITION) - 1];
-
-        e->stored = true;
-        e->outcome = OUTCOME_DUPLICATE;
-        e->other_body = db_true(rows, row, REDELIVERY_OTHER_BODY);
-        e->pending = e->first && db_true(rows, row, REDELIVERY_WAITS);
-    }
-}
-
-/* Counts the elements that the receive statement left out because they have a receipt. */
+/* Counts those of the remaining elements that have a receipt. */
 static enum status count_redeliveries(struct list_job *job)
 {
     struct parsed *p = job->window;
     struct db_arrays events = {0};
-    struct db_rows *rows = NULL;
     enum status status = ST_OK;
-    struct buf indexes;
-    size_t count = 0;
 
-    buf_init(&indexes, SIZE_MAX - 1);
     for (int i = 0; status == ST_OK && i < job->count; i++) {
         if (job->elements[i].stored)
             continue;
-        buf_format(&indexes, "%c%d", count == 0 ? '{' : ',', i);
-        job->sent[count++] = &job->elements[i];
         status = parse_element(job, i, p);
         if (status == ST_OK)
-            duplicates_add(&events, &p->item.receipt);
+            duplicates_add(&events, &p->item.receipt, i + 1);
         event_release(&p->event);
     }
-    buf_text(&indexes, "}");
-    allow_time_for(job, count);
+    allow_time_for(job, (size_t)events.rows);
     if (status == ST_OK)
-        status = buf_status(&indexes, ST_NOMEM);
-    if (status == ST_OK)
-        status = duplicates_commit(job->db, 0, &job->common, &events, indexes.data,
-                                   !job->has_written, &rows);
-    if (status == ST_OK)
-        read_redeliveries(job, rows);
-    db_rows_free(rows);
+        status =
+            duplicates_commit(job->db, 0, &job->common, &events, !job->has_written, job->elements);
     db_arrays_release(&events);
-    buf_release(&indexes);
     return status;
 }
 
@@ -256,14 +209,17 @@ static void report_unidentified(struct list_job *job)
     event_release(&p->event);
 }
 
-/* Takes the same steps as a single event does in receive.c. The first is nearly always enough. */
+/* Takes the same steps as a single event does in receive.c. The first is nearly always enough. If
+ * it waits for a receipt's lock, it is given up: the second skips receipts that are locked. */
 static enum status commit_receipts(struct list_job *job)
 {
     int64_t deadline = db_deadline(job->db);
-    enum status status = ST_OK;
+    enum status status = sort_keys(job);
 
     for (int pass = 0; status == ST_OK && !all_stored(job); pass++) {
         status = pass == PASSES ? ST_DB_RETRY : receive_elements(job, pass > 0);
+        if (status == ST_DB_TIMEOUT && pass == 0 && db_lock_timed_out(job->db))
+            status = ST_OK;
         if (status == ST_OK && !all_stored(job))
             status = count_redeliveries(job);
     }
@@ -275,11 +231,12 @@ static enum status commit_receipts(struct list_job *job)
 
 /* Applying the events */
 
-static void note_applied(struct list_job *job, struct element *e, const struct receive_result *one)
+static void note_applied(struct list_job *job, struct receive_row *e,
+                         const struct receive_result *one)
 {
     struct receive_result *whole = &job->delivery->result;
 
-    e->pending = false;
+    e->awaits_attempt = false;
     if (one->outcome != OUTCOME_DUPLICATE) /* else a worker took the receipt first */
         e->outcome = one->outcome;
     if (one->failure[0] != '\0')
@@ -313,7 +270,7 @@ static int apply_pipelined(struct list_job *job, int count)
          n < count && p->plan.mode == PLAN_AUTO && item_prepare(&p->item) == ST_OK; p++)
         items[n++] = &p->item;
     if (n > 0)
-        (void)!pipeline_commit(job->db, &limits, items, n, 0, &committed);
+        (void)!pipeline_commit(job->db, &limits, items, n, false, &committed);
     for (int i = 0; i < committed; i++) {
         struct receive_result result;
 
@@ -323,14 +280,14 @@ static int apply_pipelined(struct list_job *job, int count)
     return committed;
 }
 
-/* Applies up to size pending elements from the index from on. Returns how many; 0: stop. */
+/* Applies up to size waiting elements from the index from on. Returns how many; 0: stop. */
 static int apply_window(struct list_job *job, int from, int size)
 {
     enum status status = ST_OK;
     int count = 0, done = 0;
 
     for (int i = from; status == ST_OK && count < size && i < job->count; i++) {
-        if (job->elements[i].pending)
+        if (job->elements[i].awaits_attempt)
             status = parse_element(job, i, &job->window[count++]);
     }
     if (status == ST_OK && count > 1)
@@ -354,7 +311,7 @@ static void apply_elements(struct list_job *job)
         int64_t began = clock_ms(), fit;
         int done;
 
-        if (!job->elements[i].pending)
+        if (!job->elements[i].awaits_attempt)
             continue;
         done = apply_window(job, i, size);
         if (done == 0)
@@ -365,29 +322,19 @@ static void apply_elements(struct list_job *job)
 }
 
 /* Keeps one outcome for the whole list: accepted weighs most, duplicate least. */
-static void count_outcome(struct receive_result *result, const struct element *e)
+static void count_outcome(struct receive_result *result, const struct receive_row *e)
 {
     static const int weight[] = {[OUTCOME_DUPLICATE] = 0,
                                  [OUTCOME_IGNORED] = 1,
                                  [OUTCOME_PROCESSED] = 2,
                                  [OUTCOME_PARKED] = 3,
                                  [OUTCOME_ACCEPTED] = 4};
-    enum outcome outcome =
-        e->forwarded && e->outcome != OUTCOME_PARKED ? OUTCOME_ACCEPTED : e->outcome;
+    enum outcome outcome = receive_outcome(e);
 
     if (result->elements++ == 0 || weight[outcome] > weight[result->outcome])
         result->outcome = outcome;
-    result->duplicates += e->outcome == OUTCOME_DUPLICATE;
+    result->duplicates += outcome == OUTCOME_DUPLICATE;
     result->other_body |= e->other_body;
-}
-
-static void job_free(struct list_job *job)
-{
-    for (int i = 0; job->elements != NULL && i < job->count; i++)
-        free(job->elements[i].id);
-    free(job->elements);
-    free(job->sent);
-    free(job);
 }
 
 enum status list_store(struct db *db, struct delivery *d, const struct receipt *common)
@@ -406,14 +353,18 @@ enum status list_store(struct db *db, struct delivery *d, const struct receipt *
     job->common = *common;
     job->count = d->elements.count;
     job->unidentified = -1;
-    job->elements = calloc((size_t)job->count, sizeof(struct element));
-    job->sent = calloc((size_t)job->count, sizeof(struct element *));
-    if (job->elements != NULL && job->sent != NULL)
+    job->elements = calloc((size_t)job->count, sizeof(struct receive_row));
+    job->keys = calloc((size_t)job->count, sizeof(struct event_key));
+    buf_init(&job->ids, SIZE_MAX - 1);
+    if (job->elements != NULL && job->keys != NULL)
         status = commit_receipts(job);
     if (status == ST_OK)
         apply_elements(job);
     for (int i = 0; status == ST_OK && i < job->count; i++)
         count_outcome(&d->result, &job->elements[i]);
-    job_free(job);
+    buf_release(&job->ids);
+    free(job->keys);
+    free(job->elements);
+    free(job);
     return status;
 }

@@ -4,6 +4,8 @@
 -- The occurrences of a recurring id have the keys ID, ID~0000000002 and so on. Each one's window
 -- starts when it arrived, however long it then waited in the spool. An occurrence that was spooled
 -- for a schema before version 13 has the key ID@SECONDS of its arrival.
+
+-- import: inbox/redelivery.sql
 WITH clock AS (
   SELECT arrived - make_interval(secs => $window_seconds + greatest($signature_seconds, 0)) AS earliest,
          arrived + make_interval(secs => $window_seconds + 60) AS latest -- a receipt is written after its arrival
@@ -14,7 +16,9 @@ WITH clock AS (
     FROM jsonb_to_recordset($events) AS e (n integer, id text, recurs boolean, type text, previous text,
                                       previous_expires boolean, body text)
 ), inbox AS NOT MATERIALIZED (
-  SELECT event_id, event_type, payload, received_at, request, purged_digest
+  SELECT event_id, event_type, payload, received_at, request, purged_digest,
+         -- include: receipt_is_purged
+         AS is_purged
     FROM webhook_inbox AS w WHERE provider = $provider AND endpoint = $endpoint
 )
 SELECT n,
@@ -47,7 +51,7 @@ SELECT n,
        earlier.*
   FROM clock, given LEFT JOIN LATERAL (
          -- The last column compares with a purged payload. It is null if purge left no digest.
-         SELECT event_id, type, nullif(payload, '{}')::text, body::jsonb::text,
+         SELECT event_id, type, CASE WHEN is_purged THEN NULL ELSE payload::text END, body::jsonb::text,
                 nullif(purged_digest, '') = substr(sha256(convert_to(body::jsonb::text, 'UTF8')), 1, 16)
            FROM inbox
           WHERE event_id = previous AND (received_at >= earliest OR NOT previous_expires)

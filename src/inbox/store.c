@@ -42,9 +42,6 @@ static enum status store_event(struct db *db, struct store_state *state, struct 
     enum status status;
 
     receipt->handler = plan.handler;
-    receipt->left_out = d->left_out;
-    if (type != NULL) /* alone, every function has a transaction of its own */
-        receipt->expected = type_history_is_bound(type) ? BINDING_OWN : type->binding;
     status = receive_as_planned(db, &plan, receipt, &d->result);
     if (type == NULL)
         return status;

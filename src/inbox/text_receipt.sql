@@ -1,6 +1,8 @@
 -- Counts a delivery at the receipt that the member as_text of $context describes, and returns a row if there is one.
 -- The receipt must have the same bytes, unless they were purged. If the type recurs, as_text has the duplicate window,
 -- and the receipt may be any occurrence within it. That, $age_ms and $signature_seconds are as in receipt_keys.sql.
+
+-- import: inbox/redelivery.sql
 UPDATE webhook_inbox SET deliveries = deliveries + 1, last_delivery_at = now()
  WHERE (provider, endpoint) = ($provider, $endpoint) AND event_id = (
        SELECT event_id
@@ -11,7 +13,9 @@ UPDATE webhook_inbox SET deliveries = deliveries + 1, last_delivery_at = now()
                           AND event_id BETWEEN id AND id || CASE WHEN "window" IS NULL THEN '' ELSE '~9999999999' END
                           AND (event_id = id OR left(event_id, -10) = id || '~') OFFSET 0) AS w
         WHERE event_type = coalesce(type, event_type)
-          AND coalesce(encode(sha256(raw_body), 'hex') = given.sha256, payload = '{}')
+          AND coalesce(encode(sha256(raw_body), 'hex') = given.sha256,
+                       -- include: receipt_is_purged
+                       )
           AND ("window" IS NULL OR received_at >= now() - $age_ms * interval '1 millisecond'
                                                   - make_interval(secs => "window" + greatest($signature_seconds, 0)))
         LIMIT 1)

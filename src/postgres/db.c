@@ -127,7 +127,7 @@ static void add_batch(struct round_trip *t, const struct db *db, const struct ba
         if (i == 0 || i >= b->shared)
             add_begin(t, db, b->limits);
         step = add_step(t, b->statements[i].sql, b->statements[i].params, NULL);
-        step->often = b->often;
+        step->often = b->often && !b->limits->own_plan;
         step->rows = &b->rows[i];
         if (i + 1 >= b->shared && !b->limits->trial)
             add_commit(t, b->limits->expendable, !last);
@@ -335,6 +335,11 @@ enum status db_query(struct db *db, const char *sql, const struct db_params *par
     db_rows_free(results[0]);
     *rows = results[1];
     return status;
+}
+
+bool db_lock_timed_out(const struct db *db)
+{
+    return strncmp(db->error, "55P03 ", 6) == 0;
 }
 
 enum status db_count(struct db *db, const char *sql, const struct db_params *params, int64_t *count)

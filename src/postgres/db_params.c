@@ -63,6 +63,12 @@ void db_bool(struct db_params *p, int value)
     db_param(p, OID_BOOL, value < 0 ? NULL : value != 0 ? "t" : "f", 0, FORMAT_TEXT);
 }
 
+void db_params_append(struct db_params *p, const struct db_params *more)
+{
+    for (int i = 0; i < more->count; i++)
+        db_param(p, more->type[i], more->value[i], (size_t)more->length[i], more->format[i]);
+}
+
 static void add_arg(struct db_params *p, const struct db_arg *arg)
 {
     switch (arg->type) {
@@ -118,6 +124,7 @@ static void add_column(struct db_arrays *arrays, unsigned type)
     const uint32_t header[] = {htonl(1), htonl(1), htonl(type), 0, htonl(1)};
     struct buf *out = &arrays->data[arrays->columns];
 
+    arrays->has_value[arrays->columns] = false;
     arrays->type[arrays->columns++] = type;
     buf_init(out, INT_MAX);
     buf_add(out, header, sizeof(header));
@@ -146,17 +153,27 @@ static void add_element(struct buf *out, unsigned type, const char *value, int b
     }
 }
 
-void db_arrays_add(struct db_arrays *arrays, const struct db_params *row, int first)
+void db_arrays_add(struct db_arrays *arrays, const struct db_params *row)
 {
-    while (first + arrays->columns < row->count)
-        add_column(arrays, row->type[first + arrays->columns]);
-    for (int column = 0, i = first; column < arrays->columns; column++, i++) {
+    while (arrays->columns < row->count)
+        add_column(arrays, row->type[arrays->columns]);
+    for (int i = 0; i < arrays->columns; i++) {
         if (i >= row->count || row->value[i] == NULL)
-            add_null(&arrays->data[column]);
+            add_null(&arrays->data[i]);
         else
-            add_element(&arrays->data[column], row->type[i], row->value[i], row->length[i]);
+            add_element(&arrays->data[i], row->type[i], row->value[i], row->length[i]);
+        arrays->has_value[i] |= i < row->count && row->value[i] != NULL;
     }
     arrays->rows++;
+}
+
+bool db_arrays_failed(const struct db_arrays *arrays)
+{
+    for (int i = 0; i < arrays->columns; i++) {
+        if (buf_failed(&arrays->data[i]))
+            return true;
+    }
+    return false;
 }
 
 static unsigned array_type(unsigned element)
@@ -175,19 +192,17 @@ static unsigned array_type(unsigned element)
     }
 }
 
-enum status db_arrays_bind(struct db_arrays *arrays, struct db_params *params)
+void db_arrays_bind(struct db_arrays *arrays, struct db_params *params)
 {
     const uint32_t length = htonl((uint32_t)arrays->rows);
 
     for (int i = 0; i < arrays->columns; i++) {
         struct buf *array = &arrays->data[i];
 
-        if (buf_failed(array))
-            return ST_NOMEM;
         memcpy(array->data + LENGTH_AT, &length, sizeof(length));
-        db_param(params, array_type(arrays->type[i]), array->data, array->len, FORMAT_BINARY);
+        db_param(params, array_type(arrays->type[i]), arrays->has_value[i] ? array->data : NULL,
+                 array->len, FORMAT_BINARY);
     }
-    return ST_OK;
 }
 
 void db_arrays_release(struct db_arrays *arrays)

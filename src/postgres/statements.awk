@@ -27,7 +27,18 @@ function position(name, parameter,    words, n) {
     return n
 }
 
+# Leaves the positions of a range such as $11-$24 to a text that is joined at run time.
+function add_gap(name, range, where,    ends, words, i) {
+    split(substr(range, 2), ends, /-\$/)
+    if (split(order[name], words, " ") != ends[1] - 1)
+        fail(where, range " must follow exactly " ends[1] - 1 " parameters")
+    for (i = ends[1]; i <= ends[2]; i++)
+        order[name] = order[name] " " i
+}
+
 function add_member(name, member, where,    words, n, i) {
+    if (member ~ /^\$[0-9]+-\$[0-9]+$/)
+        return add_gap(name, member, where)
     if (member !~ /^\$/ && kind[member] != "set")
         return fail(where, "unknown set " member)
     members[name] = members[name] " " member
@@ -124,6 +135,13 @@ function read(file,    name, line, number, where, words, n, i, status) {
             declare(words[3], "set", file, where)
             for (i = 4; i <= n; i++)
                 add_member(words[3], words[i], where)
+        } else if (line ~ /^ *-- begin: /) {
+            declare(words[3], "part", file, where)
+            begins[words[3]] = length(text[name]) + 1
+        } else if (line ~ /^ *-- end: /) {
+            if (!(words[3] in begins))
+                fail(where, "the part " words[3] " has no beginning")
+            text[words[3]] = substr(text[name], begins[words[3]])
         } else if (line ~ /^ *-- include: /) {
             if (!(words[3] in text))
                 fail(where, "unknown part " words[3])

@@ -5,7 +5,6 @@
 
 #include "common/clock.h"
 #include "inbox/handler.h"
-#include "inbox/statement.h"
 #include "reconcile/reconcile_inbox.sql.h"
 
 #include <stdio.h>
@@ -189,7 +188,6 @@ static enum status classify_missing(struct reconcile *r, struct provider_event *
 enum status reconcile_compare(struct reconcile *r, struct provider_event *events, int count)
 {
     struct json_object *json = as_json(r, events, count);
-    const char *sql;
     struct db_rows *rows = NULL;
     struct buf types, others, siblings;
     enum status status;
@@ -201,20 +199,19 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
     other_hooks(r, &others);
     buf_init(&siblings, SIZE_MAX - 1);
     siblings_of(r, &siblings);
-    sql = statement_with_binding(reconcile_compare_given_sql, reconcile_compare_result_sql);
-    status = sql == NULL || buf_failed(&types) || buf_failed(&others) || buf_failed(&siblings)
-                 ? reconcile_fail(r, ST_NOMEM, "out of memory")
-                 : reconcile_query(
-                       r, sql,
-                       PARAMS(compared, .reconciled = reconcile_bind(r), .events = JSON(text),
-                              .type = TEXT(r->type), .all = BOOL(r->all),
-                              .own_keys = BOOL(reconcile_has_own_keys(r)),
-                              .id_member = TEXT(r->provider->id_member),
-                              .id_header = TEXT(r->provider->id_header),
-                              .siblings = TEXT(siblings.data == NULL ? "" : siblings.data),
-                              .types_in_c = TEXT(types.data == NULL ? "" : types.data),
-                              .other_endpoints = TEXT(others.data == NULL ? "" : others.data)),
-                       &rows);
+    status =
+        buf_failed(&types) || buf_failed(&others) || buf_failed(&siblings)
+            ? reconcile_fail(r, ST_NOMEM, "out of memory")
+            : reconcile_query(r,
+                              SQL(reconcile_compare, .reconciled = reconcile_bind(r),
+                                  .events = JSON(text), .type = TEXT(r->type), .all = BOOL(r->all),
+                                  .own_keys = BOOL(reconcile_has_own_keys(r)),
+                                  .id_member = TEXT(r->provider->id_member),
+                                  .id_header = TEXT(r->provider->id_header),
+                                  .siblings = TEXT(siblings.data == NULL ? "" : siblings.data),
+                                  .types_in_c = TEXT(types.data == NULL ? "" : types.data),
+                                  .other_endpoints = TEXT(others.data == NULL ? "" : others.data)),
+                              &rows);
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
         status = classify_missing(r, &events[(int)db_number(rows, i, 0)],
                                   db_value(rows, i, 1)[0] == 't');

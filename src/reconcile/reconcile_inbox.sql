@@ -1,10 +1,10 @@
 -- What reconcile needs to know about the inbox to classify the events in a provider's list.
 
+-- import: inbox/receive.sql
 -- set: reconciled $provider $endpoint
--- set: compared reconciled $events $type $all $types_in_c $other_endpoints $siblings $own_keys $id_member $id_header
 
--- name: reconcile_compare_given
--- with: compared
+-- name: reconcile_compare
+-- with: reconciled
 -- Returns the events that have no receipt: the number n, and whether the event is wanted.
 --   $events           the listed events, [{"n", "id", "key", "former_key", "created", "type"}]
 --   $type             only this type, which may end in *; null: any
@@ -23,15 +23,17 @@ WITH RECURSIVE walk AS (
     FROM walk WHERE name IS NOT NULL AND strpos($endpoint, '/') = 0
 ), endpoints AS (
   SELECT name FROM walk WHERE strpos(name || $endpoint, '/') = 0 UNION SELECT $endpoint
-), hookonce_given AS (
+), given AS (
   SELECT n, id, ARRAY[id, nullif(key, ''), nullif(former_key, '')] AS keys, created,
-         $provider AS provider, type AS event_type, type = ANY (string_to_array($types_in_c, ' ')) AS has_c_handler
+         $provider AS provider, type AS event_type, NULL::text AS previous_type,
+         type = ANY (string_to_array($types_in_c, ' ')) AS has_c_handler
     FROM jsonb_to_recordset($events) AS e(n integer, id text, key text, former_key text, created bigint, type text)
+), hookonce_bindings AS (
+  TABLE webhook_handlers
+), bound AS (
+  SELECT * FROM given
+  -- include: receive_binding
 )
-
--- name: reconcile_compare_result
--- with: compared
--- Follows the choice of binding (inbox/receive.sql), which turns hookonce_given into bound.
 SELECT e.n, $all OR $type IS NOT NULL OR has_c_handler OR handler IS NOT NULL
   FROM bound AS e
  WHERE ($type::text IS NULL OR starts_with(e.event_type, rtrim($type, '*'))

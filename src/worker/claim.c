@@ -70,19 +70,18 @@ static void list_built_in(struct buf *types)
 static enum status claim_listed(struct db *db, const struct claim_policy *policy,
                                 struct due_list *due, struct claims *claims)
 {
-    const char *sql = statement_with_binding(claim_next_given_sql, claim_next_result_sql);
     enum status status = ST_NOMEM;
     struct buf types, keys;
 
     list_built_in(&types);
     buf_init(&keys, LIST_MAX);
     due_list_peek(due, policy->batch + SPARE_KEYS, &keys);
-    if (sql != NULL && !buf_failed(&types) && !buf_failed(&keys))
-        status = db_transaction(db, &claim_limits, sql,
-                                PARAMS(claim_next, .lease_seconds = INT(policy->lease_seconds),
-                                       .max_attempts = INT(policy->max_attempts),
-                                       .batch = INT(policy->batch), .types_in_c = TEXT(types.data),
-                                       .keys = JSON(keys.data)),
+    if (!buf_failed(&types) && !buf_failed(&keys))
+        status = db_transaction(db, &claim_limits,
+                                SQL(claim_next, .lease_seconds = INT(policy->lease_seconds),
+                                    .max_attempts = INT(policy->max_attempts),
+                                    .batch = INT(policy->batch), .types_in_c = TEXT(types.data),
+                                    .keys = JSON(keys.data)),
                                 &claims->rows);
     buf_release(&types);
     buf_release(&keys);
@@ -367,7 +366,8 @@ static int count_alike(const struct claims *claims, int i, int end)
     return count;
 }
 
-/* The binding may have changed since the claim; the statement then leaves the receipt alone. */
+/* If the binding has changed since the claim, and its function must not run in this transaction,
+ * the statement leaves the receipt alone. */
 static enum status prepare_item(const struct claims *claims, int i, struct batch_item *b)
 {
     enum status status =
@@ -377,11 +377,13 @@ static enum status prepare_item(const struct claims *claims, int i, struct batch
         return status;
     b->object = pipeline_object(&b->event);
     b->item.action = ACTION_APPLY;
-    b->item.receipt.expected = claim_binding(claims, i);
+    b->item.functions = functions_for(claim_binding(claims, i));
     return item_prepare(&b->item);
 }
 
-/* Sorts by object: all processes lock objects in the same order, so no deadlock arises. */
+/* Sorts by object, as all processes do. A responder that is counting a duplicate may still hold a
+ * later receipt, and wait for an object here; the batch then gives up after batch_limits.lock_ms.
+ */
 static int compare_items(const void *a, const void *b)
 {
     const struct batch_item *x = *(struct batch_item *const *)a,
@@ -402,13 +404,13 @@ static void commit_batch(struct db *db, struct batch_item *batch, int count, boo
 
     for (int i = 0; i < count; i++) {
         order[i] = &batch[i];
-        has_function |= batch[i].item.receipt.expected != BINDING_NONE;
+        has_function |= batch[i].item.functions != FUNCTIONS_NONE;
     }
     if (!has_function)
         qsort(order, (size_t)count, sizeof(struct batch_item *), compare_items);
     for (int i = 0; i < count; i++)
         items[i] = &order[i]->item;
-    (void)!pipeline_commit(db, &batch_limits, items, count, shares_commit ? count : 0, &committed);
+    (void)!pipeline_commit(db, &batch_limits, items, count, shares_commit, &committed);
     db_until(db, deadline);
 }
 
@@ -429,9 +431,9 @@ int process_batch(struct db *db, const struct claims *claims, int i, int end, bo
     for (int n = 0; n < count; n++) {
         const struct receive_item *item = &batch[n].item;
 
-        done[n] = item->done;
+        done[n] = item->row.stored;
         results[n] = (struct work_result){
-            .outcome = item->outcome, .parked = item->parked, .run = item->run};
+            .outcome = item->row.outcome, .parked = item->parked, .run = item->row.run};
         event_release(&batch[n].event);
     }
     free(batch);

@@ -5,17 +5,15 @@
 -- condition in that form, so PostgreSQL uses the primary key, whatever the statistics say about a
 -- backlog.
 
--- set: claim_next $lease_seconds $max_attempts $batch $types_in_c $keys
+-- import: inbox/receive.sql
 -- set: receipt_key $provider $endpoint $event_id
 -- set: receipt_claim receipt_key $attempt
 
--- name: claim_next_given
--- with: claim_next
+-- name: claim_next
 -- Claims the first receipts that are still due among the keys: counts the attempt and takes a
 -- lease. $batch: how many. $types_in_c: the types with a handler in C.
 -- A receipt that failed before is claimed alone, so that a crash counts against no other receipt.
 -- may_have_failed spares the other receipts the query of retry.sql.
--- receive_binding and claim_next_result follow this part.
 WITH due AS (
     SELECT w.*, place
       FROM jsonb_array_elements($keys) WITH ORDINALITY AS listed (key, place), LATERAL (
@@ -31,7 +29,7 @@ WITH due AS (
     SELECT due.provider, due.endpoint, due.event_id, due.available_at AS due_at, due.place
       FROM due, first
      WHERE due.place = first.place OR first.attempts = 0 AND due.attempts = 0
-), hookonce_given AS (
+), claimed AS (
     UPDATE webhook_inbox AS w
        SET attempts = w.attempts + 1, available_at = now() + make_interval(secs => $lease_seconds)
       FROM picked
@@ -40,10 +38,13 @@ WITH due AS (
               w.provider || ' ' || w.event_type = ANY (string_to_array($types_in_c, ','))
               AND w.request -> 'builtin_handlers' IS NULL AS has_c_handler,
               w.last_error IS NOT NULL OR w.event_type = 'unknown' OR w.park_reason IS NOT NULL AS may_have_failed
+), hookonce_bindings AS (
+    TABLE webhook_handlers
+), bound AS (
+    -- A binding to a type's previous name is left for the receive statement to find.
+    SELECT * FROM (SELECT *, NULL::text AS previous_type FROM claimed) AS given
+    -- include: receive_binding
 )
-
--- name: claim_next_result
--- with: claim_next
 -- Only handlers in C need the payload, and only a small one comes with the claim. Its stored size,
 -- which may be compressed, is known without reading it. The last column counts the keys that need
 -- no further look; if nothing was claimed, one row has only that column.
@@ -62,7 +63,7 @@ SELECT provider, endpoint, event_id, event_type,
 
 -- name: claim_receipt
 -- Claims the receipt, if it has had no attempt or is held by a pause.
--- The columns are those of claim_next_result.
+-- The columns are those of claim_next.
 UPDATE webhook_inbox
    SET attempts = attempts + 1, available_at = now() + make_interval(secs => $lease_seconds)
  WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id)

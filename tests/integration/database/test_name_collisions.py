@@ -231,9 +231,9 @@ class DependentObjects(Case):
     @hook.long
     def test_migrate_names_the_view_that_is_in_its_way(self):
         self.fresh()
-        for name in sorted(os.listdir(os.path.join(hook.ROOT, "db"))):
+        for name in sorted(os.listdir(os.path.join(hook.ROOT, "db/migrations"))):
             if "001" <= name < "045":
-                with open(os.path.join(hook.ROOT, "db", name)) as f:
+                with open(os.path.join(hook.ROOT, "db/migrations", name)) as f:
                     self.db.sql(f.read())
         self.db.sql("CREATE VIEW weekly_report AS SELECT * FROM hookonce_sinks")
         refused = run("migrate", "--database", self.db.url)

@@ -1,6 +1,7 @@
 """Named parameters of .sql files: what the build generates, and the mistakes that it rejects."""
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -95,6 +96,12 @@ owner = $4
                     self.assertNotEqual(result.returncode, 0)
                     self.assertRegex(result.stderr, "error: .*(%s)" % error)
 
+    def test_marked_parts_and_gaps(self):
+        result = self.awk("-- name: one\n-- with: $a $2-$3\nSELECT $a\n-- begin: where\nWHERE $b\n-- end: where\nLIMIT 1\n"
+                          "-- name: two\nSELECT 2\n-- include: where\n", "-v", "out=build")
+        self.assertEqual((result.returncode, result.stderr), (0, ""))
+        self.assertEqual(re.findall(r'"(.*)\\n"', (self.dir / "build/part/x.sql.c").read_text()), ["SELECT $1", "WHERE $4", "LIMIT 1", "SELECT 2", "WHERE $1"])
+
     def test_mistakes_in_the_sql(self):
         shared = "-- import: part/shared.sql\n"
         self.assertEqual(self.awk(STATEMENTS, "-v", "lint=1").returncode, 0)
@@ -108,6 +115,8 @@ owner = $4
                 ("SELECT\n-- include: absent\n", (), "unknown part absent"),
                 ("SELECT a[:n], b::text, :absent\n", (), r"\A[^\n]*unknown part :absent\n\Z"),
                 (shared + "-- name: paged\nSELECT 1\n", (), "paged is already defined at src/part/shared.sql:3"),
+                ("SELECT 1\n-- end: absent\n", (), "absent has no beginning"),
+                ("-- with: $a $3-$4\nSELECT $a\n", (), "must follow exactly 2 parameters"),
                 ("SELECT 'a, $b\n", (), "does not end")):
             with self.subTest(sql=sql):
                 result = self.awk(sql, *options)

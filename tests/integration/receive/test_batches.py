@@ -115,7 +115,7 @@ class Batches(hook.Case):
 
     @hook.slow
     def test_same_result_as_single_deliveries(self):
-        """The reference is plain CGI, which stores each event alone and without a prediction."""
+        """The reference is plain CGI, which stores each event alone."""
         reference = hook.Database()
         self.addCleanup(reference.close)
         reference.sql(NOTING)
@@ -127,6 +127,7 @@ class Batches(hook.Case):
             self.assertCountEqual(self.db.sql(query), reference.sql(query))
 
     def test_lock_order(self):
+        """All receipts in key order, and then the invoices in theirs."""
         self.db.sql("CREATE TABLE locked (n serial, name text);"
                     "CREATE FUNCTION locks() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
                     " INSERT INTO locked (name) VALUES (to_jsonb(NEW) ->> TG_ARGV[0]); RETURN NEW; END $$;"
@@ -134,7 +135,7 @@ class Batches(hook.Case):
                     "CREATE TRIGGER locks BEFORE INSERT ON webhook_inbox FOR EACH ROW EXECUTE FUNCTION locks('event_id')")
         self.until_one_round_trip(lambda: [self.new("invoice.paid") for _ in range(4)][::-1], ["processed"] * 4)
         end = next(self.serial)
-        self.assertEqual(self.db.sql("SELECT name FROM locked ORDER BY n")[-8:], [(form % n,) for n in range(end - 4, end) for form in ("evt_%d", "in_%d")])
+        self.assertEqual(self.db.sql("SELECT name FROM locked ORDER BY n")[-8:], [(form % n,) for form in ("evt_%d", "in_%d") for n in range(end - 4, end)])
 
     def test_tables_are_locked_in_the_order_of_migrations(self):
         self.until_one_round_trip(lambda: [self.new("invoice.paid") for _ in range(4)], ["processed"] * 4)
@@ -144,16 +145,50 @@ class Batches(hook.Case):
             self.assertEqual(self.db.count("pg_locks", "relation = 'webhook_inbox'::regclass AND mode = 'RowExclusiveLock'"), 0)
         waiting.close()
 
+    def test_stored_without_the_bindings(self):
+        """Modes auto and async are for providers that may never retry."""
+        self.db.sql("ALTER TABLE webhook_handlers RENAME TO gone")
+        for count in 1, 4:
+            self.assertEqual(self.send([self.new("invoice.paid", mode) for mode in ("auto", "async") * count]), ["accepted"] * 2 * count)
+        self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL"), 10)
+
+    def test_one_plan_for_every_length(self):
+        """Planning the statement takes several times as long as running it."""
+        if int(self.db.one("SHOW server_version_num")) < 140000:
+            self.skipTest("PostgreSQL 13 does not count plans")
+        self.db.sql("CREATE TABLE plans (custom bigint); CREATE FUNCTION plans(jsonb) RETURNS void LANGUAGE sql AS"
+                    " $$ INSERT INTO plans SELECT custom_plans FROM pg_prepared_statements WHERE statement ~ 'INSERT INTO webhook_inbox' $$;"
+                    "INSERT INTO webhook_handlers VALUES ('stripe', 'plans', 'plans(jsonb)')")
+        for count in [1] * 10 + [4] * 5:
+            for kind in "invoice.paid", "plan.updated":
+                self.send([self.new(kind) for _ in range(count)])
+        self.assertEqual(self.send([self.new("plans")]), ["processed"])
+        self.assertEqual(self.db.sql("SELECT custom FROM plans"), [("5",), ("5",)], "with the built-in effect, and without one")
+
+    def test_events_of_one_invoice_share_a_round_trip(self):
+        """A statement cannot change an invoice twice, so they are committed one after the other."""
+        def two_each():
+            invoices = ["in_%d" % next(self.serial) for _ in range(3)]
+            return [request(hook.event("evt_%d" % next(self.serial), kind, {"id": invoice, "amount_paid": 1}))
+                    for invoice in invoices for kind in ("invoice.finalized", "invoice.paid")]
+        self.until_one_round_trip(two_each, ["processed"] * 6)
+        self.assertEqual(self.distinct("xmin", 6), 2)
+
     def mixed(self):
         return [self.new(kind) for kind in ("noted.own", "noted.shared", "invoice.paid") * 2]
 
     def test_functions_share_a_round_trip(self):
         self.until_one_round_trip(self.mixed, ["processed"] * 6)
-        self.assertEqual(self.distinct("xmin", 6), 3)
+        self.assertEqual(self.distinct("xmin", 6), 4, "the payments, the shared function, and each call of the other")
         self.db.sql("UPDATE webhook_handlers SET shared_transaction = false")
         self.assertEqual(self.send([self.new("noted.shared") for _ in range(4)]), ["processed"] * 4)
         self.assertEqual(self.distinct("xmin", 4), 4)
         assert_noted_once(self)
+
+    def test_shared_function_in_place_of_the_built_in_handler(self):
+        self.db.sql("INSERT INTO webhook_handlers (provider, event_type, handler, shared_transaction) VALUES ('stripe', 'invoice.paid', 'note(jsonb)', true)")
+        self.until_one_round_trip(lambda: [self.new("invoice.paid") for _ in range(4)], ["processed"] * 4)
+        self.assertEqual((self.distinct("xmin", 4), self.db.count("invoices")), (1, 0))
 
     def test_failing_function_harms_no_other(self):
         for kind in "own", "shared":
@@ -276,7 +311,7 @@ class Batches(hook.Case):
         self.assertEqual((self.db.count("webhook_variants"), self.db.count("ledger_entries")), (1, 3))
         assert_noted_once(self)
 
-    def test_wrong_predictions(self):
+    def test_outdated_history(self):
         """A binding applies from its COMMIT on, whatever the process remembers of the type."""
         for kind, unbound in ("plan.updated", "ignored"), ("invoice.paid", "processed"):
             for count in 1, 4:

@@ -43,7 +43,7 @@ class Together(hook.Case):
 
     def grow(self):
         """Lets the process take as many as it ever does: two at first, then four, eight, sixteen."""
-        self.r.answers([pay("first%d" % n, "in_first") for n in range(2 + 4 + 8)])
+        self.r.answers([pay("first%d" % n) for n in range(2 + 4 + 8)])
         self.before = self.db.count("webhook_inbox")
 
     def commits(self, where="event_id NOT LIKE 'evt_first%'"):
@@ -67,13 +67,13 @@ class Together(hook.Case):
         self.assertEqual(self.booked(), BATCH_MAX + 1)
 
     def booked(self):
-        return self.db.count("ledger_entries", "invoice_id <> 'in_first'")
+        return self.db.count("ledger_entries", "invoice_id NOT LIKE 'in_first%'")
 
     def test_each_has_its_own_answer(self):
         """What is refused, repeated, or no event stands beside payments, and neither harms the other."""
         body = hook.paid("evt_x")
         cases = [
-            (pay(1), 200, "processed"), (pay(1), 200, "duplicate"), (pay("first1", "in_first"), 200, "duplicate"),
+            (pay(1), 200, "processed"), (pay(1), 200, "duplicate"), (pay("first1"), 200, "duplicate"),
             ((hook.signed(body, "whsec_other"), body), 400, "signature_mismatch"),
             ((hook.signed(b"{"), b"{"), 400, None),
             ((hook.signed(body, method="GET"), body), 405, "method_not_allowed"),
@@ -121,7 +121,7 @@ class Together(hook.Case):
         self.db.sql("""CREATE FUNCTION patient() RETURNS trigger LANGUAGE plpgsql AS $$
                        BEGIN ASSERT current_setting('lock_timeout') = '0'; RETURN NEW; END $$;
                        CREATE TRIGGER patient BEFORE INSERT ON webhook_inbox FOR EACH ROW EXECUTE FUNCTION patient()""")
-        self.assertEqual([a.word for a in self.r.answers([pay("first1", "in_first")] * 4)], ["duplicate"] * 4)
+        self.assertEqual([a.word for a in self.r.answers([pay("first1")] * 4)], ["duplicate"] * 4)
         self.assertEqual(hook.error_lines(offset), [])
 
     def test_a_bound_function_is_alone(self):

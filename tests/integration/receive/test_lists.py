@@ -105,6 +105,20 @@ class Lists(scheme_case.ListCase):
         self.assertLessEqual(trips.count(b"S"), 2)  # the response counts may follow
         self.assertEqual(self.db.sql("SELECT count(*), count(DISTINCT xmin::text) FROM webhook_inbox WHERE outcome = 'ignored'"), [("2001", "2")])
 
+    def test_long_list_is_planned_for_its_length(self):
+        """The plan that short lists leave in the session joins by a nested loop, which takes quadratic time."""
+        if int(self.db.one("SHOW server_version_num")) < 140000:
+            self.skipTest("PostgreSQL 13 does not count plans")
+        self.db.sql("""CREATE TABLE runs (n serial, prepared bigint);
+            CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+                INSERT INTO runs (prepared) SELECT sum(generic_plans + custom_plans) FROM pg_prepared_statements WHERE statement ~ 'INTO webhook_inbox';
+                RETURN NULL; END $$;
+            CREATE TRIGGER note AFTER INSERT ON webhook_inbox EXECUTE FUNCTION note()""")
+        r = self.begin()
+        for length in 2, 2, 2, 100, 2:
+            self.assertAnswer(self.post(r, events(range(length), "unbound")), 200)
+        self.assertEqual(self.db.sql("SELECT prepared FROM runs WHERE n > 2 ORDER BY n"), [("2",), ("2",), ("3",)])
+
     def test_text_stays_text(self):
         self.db.sql("ALTER DATABASE %s SET array_nulls = off" % self.db.name)
         texts = ["NULL", '"', "\\", '\\"', "{a,b}", " x ", "'); --", "日本"]
@@ -148,11 +162,11 @@ class Lists(scheme_case.ListCase):
         self.assertLess(int(self.db.one("SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE " + inbox)), 4000)
 
     def test_redeliveries_are_found_by_index(self):
-        """The same for receipts that still wait, which another statement counts."""
+        """The same for events with a different body, which another statement counts."""
         self.db.sql("VACUUM ANALYZE webhook_inbox")
         r = self.begin("mode = async\n")
-        for ids in [[0]] * 9 + [range(400)] + [[n] for n in range(40)]:
-            self.assertAnswer(self.post(r, events(ids)), 200)
+        for n, ids in enumerate([[0]] * 9 + [range(400)] + [[n] for n in range(40)]):
+            self.assertAnswer(self.post(r, events(ids, do={ids[0]: "other"} if n > 0 else {})), 200)
         r.stop()
         inbox = "relname = 'webhook_inbox'"
         hook.wait_for(lambda: self.db.count("pg_stat_user_tables", inbox + " AND n_tup_upd >= 49"), 60)
@@ -187,7 +201,7 @@ class Lists(scheme_case.ListCase):
                 posts = []
                 for n, r in enumerate((first, second), 1):
                     posts.append(pool.submit(self.post, r, events([1, 10 + n], do={1: "other"})))
-                    hook.wait_for(lambda: self.db.count("pg_locks", "NOT granted") == n, 60)
+                    hook.wait_for(lambda: self.db.count("pg_locks", "locktype = 'advisory' AND NOT granted") == n, 60)
             self.assertEqual([post.result().status for post in posts], [200, 200])
         self.assertEqual(self.db.sql("SELECT event_id, deliveries FROM webhook_variants"), [("1", "2")])
 

@@ -255,7 +255,7 @@ class Replay(Case):
         old = hook.Database(migrate=False)
         self.addCleanup(old.close)
         for name in sorted(os.listdir(hook.ROOT + "/db/migrations"))[:12]:
-            hook.psql(old.url, "BEGIN;\n\\i '%s/db/%s'\nCOMMIT" % (hook.ROOT, name))
+            hook.psql(old.url, "BEGIN;\n\\i '%s/db/migrations/%s'\nCOMMIT" % (hook.ROOT, name))
         healthz = hook.variables(method="GET", path="/healthz")
         self.configure(old.url, "healthz = on", stripe="")
         self.assertAnswer(hook.cgi(self.env, healthz, b""), 503, "schema_too_old")

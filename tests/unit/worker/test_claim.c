@@ -464,10 +464,13 @@ Test(claim, any_number_of_effects)
         int i = n % 100; /* the first one once more */
         struct handler handler = {"a.b", effects[i], bind_nothing};
         struct receive_item item = {.receipt = {.event = &event, .handler = &handler}};
+        struct statement statement = {0};
+        struct db_statement bound;
 
         snprintf(effects[i], sizeof(effects[i]), "%*d", (int)sizeof(effects[i]) - 1, i);
-        cr_assert_eq(item_prepare(&item), ST_OK, "effect %d", i);
-        sql = item.sql;
+        cr_assert_eq(statement_of_one(&statement, &item, &bound), ST_OK, "effect %d", i);
+        statement_release(&statement);
+        sql = bound.sql;
         cr_assert_not_null(strstr(sql, effects[i]));
         first = n == 0 ? sql : first;
     }

@@ -1,0 +1,123 @@
+-- The statements for events that have a receipt already. They never run an effect.
+
+-- import: inbox/receive.sql
+
+-- part: receipt_is_purged
+-- Whether purge or erase has removed the payload of the receipt w. The second line is for schema 45
+-- only, in which a payload that was purged before version 13 has no digest.
+(w.purged_digest IS NOT NULL
+ OR w.payload = '{}' AND w.processed_at < (SELECT applied_at FROM hookonce_versions WHERE version = 13))
+
+-- Arrays with an element for each event. $raw_body has its exact bytes if they differ from the
+-- payload, and $kept_body those that a variant stores.
+-- set: redelivered $n $event_id $older_id $event_type $payload $raw_body $kept_body
+-- $must_write: the delivery has committed nothing yet.
+-- set: redelivery_common $provider $endpoint $list_request $rules $must_write
+
+-- name: redelivery
+-- with: redelivered redelivery_common
+-- Counts events that the receive statement left out, and keeps each body that differs from its
+-- receipt's as a variant. An event without a receipt gets no row, and is then received again.
+--
+-- 1. Turn the arrays into a row for each event. The subquery hides their length from the planner.
+WITH given AS (
+    SELECT unnest((SELECT $n)) AS n, unnest($event_id) AS id, unnest($older_id) AS older_id,
+           unnest($event_type) AS event_type, unnest($payload) AS payload,
+           unnest($raw_body) AS raw_body, unnest($kept_body) AS kept_body
+
+-- 2. Choose each event's key: its older id, if the receipt with that id is this event's.
+), keyed AS MATERIALIZED (
+    SELECT given.*, coalesce((
+           SELECT event_id FROM webhook_inbox AS w
+            WHERE (provider, endpoint, event_id) = ($provider, $endpoint, older_id)
+              -- Several events may share an older id, so the payload must match too.
+              AND CASE WHEN w.payload = given.payload THEN true
+                       -- An id with a digest of the payload is one event's.
+                       WHEN older_id ~ '[0-9a-f]{64}' THEN true
+                       -- All future events would share an id that is a clamped integer.
+                       WHEN older_id ~ '18446744073709551615|-9223372036854775808'
+                       THEN purged_digest = substr(sha256(convert_to(given.payload::text, 'UTF8')), 1, 16)
+                       -- Otherwise a payload that is gone counts as a match.
+                       ELSE
+                       -- include: receipt_is_purged
+                       END), id) AS key
+      FROM given
+
+-- 3. Compare each event with its receipt. Events without one end here.
+), compared AS MATERIALIZED (
+    SELECT keyed.*, receipt.* FROM keyed, LATERAL (
+           SELECT variant_type, processed_at IS NULL AS is_unprocessed,
+                  CASE WHEN w.event_type <> variant_type THEN true
+                       -- A repeated sample has a new date, so bodies do not count if both are test traffic.
+                       WHEN w.test AND $list_request ? 'test' THEN false
+                       WHEN purged_digest IS NOT NULL THEN true -- step 7 compares the digests
+                       WHEN keyed.raw_body IS NOT NULL AND w.raw_body IS DISTINCT FROM keyed.raw_body THEN true
+                       ELSE w.payload <> keyed.payload
+                            AND w.payload - 'pending_webhooks' <> keyed.payload - 'pending_webhooks' END AS differs,
+                  -- include: receipt_is_purged
+                  IS TRUE AS is_purged
+             FROM webhook_inbox AS w,
+                  -- An earlier release may have stored the event under its type's previous name.
+                  LATERAL (SELECT CASE WHEN w.event_type = split_part(keyed.event_type, ':', 2)
+                                       THEN w.event_type ELSE keyed.event_type END) AS named (variant_type)
+            WHERE (provider, endpoint, event_id) = ($provider, $endpoint, key)
+            LIMIT 1) AS receipt
+
+-- 4. Lock the receipts in key order. Skip one that a handler has locked, because a slow handler must
+--    not hold up a list.
+), locks AS MATERIALIZED (
+    SELECT $provider AS provider, $endpoint AS endpoint, key, times,
+           CASE WHEN is_unprocessed
+                THEN EXISTS (SELECT FROM webhook_inbox WHERE (provider, endpoint, event_id) = ($provider, $endpoint, key)
+                                FOR NO KEY UPDATE SKIP LOCKED)
+                ELSE EXISTS (SELECT FROM webhook_inbox WHERE (provider, endpoint, event_id) = ($provider, $endpoint, key)
+                                FOR NO KEY UPDATE) END AS is_locked
+      FROM (SELECT key, is_unprocessed, count(*) AS times FROM compared
+             GROUP BY key, is_unprocessed ORDER BY key COLLATE "C") AS keys
+
+-- 5. Count the deliveries. A skipped receipt is not counted, unless the delivery would otherwise
+--    write nothing: its response needs a COMMIT that waits for replication.
+), counted AS (
+    UPDATE webhook_inbox AS w SET deliveries = deliveries + times, last_delivery_at = now()
+      FROM locks
+     -- ANY rules out a merge join. Planned while the inbox was small, that would read all of it.
+     WHERE w.provider = ANY (ARRAY[locks.provider]) AND (w.endpoint, w.event_id) = (locks.endpoint, key)
+       AND (is_locked OR $must_write AND NOT EXISTS (SELECT FROM locks WHERE is_locked)
+                                     AND (SELECT count(*) FROM compared) = cardinality($n))
+    RETURNING event_id
+
+-- 6. Wait until no other delivery is keeping variants for this endpoint: two must not keep the same
+--    one, and one of them may have skipped the receipt's lock. Reading counted first makes this the
+--    last lock, so that it is never held while waiting for a handler.
+), turn AS MATERIALIZED (
+    SELECT pg_advisory_xact_lock(730947124, hashtext(current_schema || ':' || $endpoint))
+     WHERE (SELECT count(*) FROM counted) >= 0 AND EXISTS (SELECT FROM compared WHERE differs)
+
+-- 7. Keep the bodies that differ. The function returns a variant's id if it was kept before.
+), kept AS MATERIALIZED (
+    SELECT webhook_keep_variant($provider, $endpoint, key, variant_type, payload, kept_body, coalesce(
+               -- include: receive_list_request
+           ), $rules) AS variant
+      FROM compared
+     WHERE differs AND EXISTS (SELECT FROM turn)
+     ORDER BY n
+
+-- 8. Count those that were kept before, with one update each however often the list has them.
+), recounted AS MATERIALIZED (
+    SELECT webhook_count_variant(variant, count(*)) FROM kept WHERE variant IS NOT NULL GROUP BY variant
+)
+
+-- Reading recounted makes steps 6 to 8 run.
+SELECT n, differs AND NOT is_purged AS other_body, (SELECT count(*) FROM recounted) AS known_variants
+  FROM compared
+
+
+-- name: plain_duplicate
+-- Counts a duplicate with the same body as its receipt, and returns a row if the event is one. In a
+-- storm of duplicates this is tried first, because it sets up no INSERT, trigger or effect.
+UPDATE webhook_inbox SET deliveries = deliveries + 1, last_delivery_at = now()
+ WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id) AND event_type = $event_type
+   AND purged_digest IS NULL AND ($raw_body IS NULL OR raw_body = $raw_body)
+   AND (record_image_eq(ROW(payload), ROW($payload))
+        OR payload - 'pending_webhooks' = $payload - 'pending_webhooks')
+RETURNING 1
