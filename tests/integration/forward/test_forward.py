@@ -139,7 +139,7 @@ class Paths(Forward, ListCase):
     def test_lost_body_is_dead_lettered(self):
         self.forward()
         self.deliver(event("evt_1"))
-        self.db.sql("SET session_replication_role = replica; UPDATE webhook_inbox SET payload = '{}', raw_body = NULL")
+        self.db.sql("SET session_replication_role = replica; UPDATE webhook_inbox SET payload = '{}', raw_body = NULL, purged_digest = ''")
         self.assertEqual(self.sent(), [])
         self.assertEqual(self.forwards("available_at = 'infinity' AND last_error LIKE '%purged or erased'"), ["evt_1"])
 
