@@ -473,7 +473,7 @@ check-paths:
 # httpd-conf is installed flat, without packaging/, and the migrations directly in db/; REAL_NAMES adjusts the paths in the guides.
 UNITS = $(wildcard $(addprefix httpd-conf/systemd/*.,service socket timer target))
 CONF_FILES = $(wildcard httpd-conf/*.* httpd-conf/systemd/* httpd-conf/monitoring/*)
-EXAMPLES = $(sort $(shell find src/doc/examples -type f ! -name '*.pyc'))
+GUIDES = $(sort $(shell find src/doc -type f ! -name '*.pyc'))
 sdk_files = $(sort $(shell find $(B)/sdk/$(1) -type f 2>/dev/null))
 CLUSTER_CODE = $(wildcard httpd-conf/cluster/*.py httpd-conf/cluster/*.sql)
 PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGIDIR)/hookonce.fcgi \
@@ -483,7 +483,7 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	$(foreach f,$(CLUSTER_CODE),644:$(f):$(FCGIDIR)/cluster/$(notdir $(f))) \
 	$(foreach f,$(filter-out $(CLUSTER_CODE) %/hookonce-cluster.sh,$(wildcard httpd-conf/cluster/*.*)),644:$(f):$(DOCDIR)/$(f)) \
 	644:README.md:$(DOCDIR)/README.md \
-	$(foreach f,$(wildcard src/doc/*.md src/doc/*.png) $(EXAMPLES),644:$(f):$(f:src/doc/%=$(DOCDIR)/guides/%)) \
+	$(foreach f,$(GUIDES),644:$(f):$(f:src/doc/%=$(DOCDIR)/guides/%)) \
 	$(foreach f,$(call sdk_files,examples),644:$(f):$(f:$(B)/sdk/%=$(DOCDIR)/guides/%)) \
 	$(foreach f,$(call sdk_files,packages),644:$(f):$(SDKDIR)/$(notdir $(f))) \
 	$(foreach f,$(MAN),644:$(f):$(MANDIR)/man$(subst .,,$(suffix $(f)))/$(notdir $(f))) \
@@ -506,21 +506,22 @@ $(B)/hookonce.bash: $(B)/hookonce
 # What sudo make had to build goes to the owner of the checkout, who could otherwise neither rebuild nor remove it.
 RESTORE_OWNER = $(if $(filter $(CURDIR)/%,$(abspath $(B))),chown -fhR --from=0 --reference=. $(B) || true)
 
-# Each file is replaced in one step: web servers start the programs meanwhile.
+# Each file is replaced in one step: web servers start the programs meanwhile. Releases up to 1.4 had their guides directly in guides/.
 install: all sdk $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 	@$(RESTORE_OWNER)
+	@rm -f $(DESTDIR)$(DOCDIR)/guides/*.md
 	@set -e; for place in $(PLACES); do \
 		mode=$${place%%:*}; to=$(DESTDIR)$${place##*:}; from=$${place#*:}; from=$${from%:*}; \
 		case $$from in $(B)/*) install -D -m $$mode $$from $$to.new ;; \
 		*) $(REAL_NAMES) $$from | install -D -m $$mode /dev/stdin $$to.new ;; esac; \
 		mv -f $$to.new $$to; done
-	@echo "installed below $(DESTDIR)$(PREFIX); next: sudo hookonce setup, or after an upgrade, $(DOCDIR)/guides/upgrading.md"
+	@echo "installed below $(DESTDIR)$(PREFIX); next: sudo hookonce setup, or after an upgrade, $(DOCDIR)/guides/releases/upgrading.md"
 
 uninstall: sdk ## remove the installed files (use the same PREFIX)
 	@$(RESTORE_OWNER)
 	@for place in $(PLACES); do rm -f $(DESTDIR)$${place##*:}; done
-	@find $(DESTDIR)$(DOCDIR)/guides/examples -type d -empty -delete 2>/dev/null || true
-	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR)/guides $(DOCDIR) $(FCGIDIR) \
+	@find $(DESTDIR)$(DOCDIR)/guides -type d -empty -delete 2>/dev/null || true
+	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR) $(FCGIDIR) \
 		$(SDKDIR) $(PREFIX)/share/hookonce; do \
 		rmdir $(DESTDIR)$$folder 2>/dev/null || true; done
 

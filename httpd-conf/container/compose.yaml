@@ -1,6 +1,6 @@
 # hookonce with its own PostgreSQL. Copy env.example to .env, fill it in, and run in this directory:
 #   docker compose up --build --wait
-# The guide is src/doc/container.md.
+# The guide is src/doc/deploy/container.md.
 name: hookonce
 
 services:

@@ -10,7 +10,7 @@
  * the installation prefix, which is the parent of the program's directory. */
 bool installed_file(const char *directory, const char *name, char path[CONF_PATH_MAX]);
 
-/* Writes the path of a guide such as "install.md", for a message. Returns path. */
+/* Writes the path of a guide such as "start/install.md", for a message. Returns path. */
 const char *installed_guide(const char *name, char path[CONF_PATH_MAX]);
 
 #endif

@@ -1,7 +1,7 @@
-/* forward_key.h: the key of a forward, its signature and its confirmation (src/doc/protocol.md).
- * hookonce sends the key in Hookonce-Key. The application stores it in the transaction of the
- * effect, and confirms the commit by echoing it in Hookonce-Applied. A command prints that header
- * as a line of its standard output. */
+/* forward_key.h: the key of a forward, its signature and its confirmation
+ * (src/doc/reference/protocol.md). hookonce sends the key in Hookonce-Key. The application stores
+ * it in the transaction of the effect, and confirms the commit by echoing it in Hookonce-Applied. A
+ * command prints that header as a line of its standard output. */
 #ifndef HOOKONCE_FORWARD_KEY_H
 #define HOOKONCE_FORWARD_KEY_H
 

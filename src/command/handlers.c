@@ -156,7 +156,8 @@ static void print_problems(const struct conf *conf, const struct db_rows *rows)
                    db_value(rows, row, BINDING_TYPE), what);
         if (bindings_splits_built_in(conf, rows, row))
             printf(BINDINGS_SPLIT_FORMAT "\n", db_value(rows, row, BINDING_PROVIDER),
-                   db_value(rows, row, BINDING_TYPE), installed_guide("handlers.md", guide));
+                   db_value(rows, row, BINDING_TYPE),
+                   installed_guide("configure/handlers.md", guide));
     }
 }
 

@@ -14,7 +14,7 @@
 #define VARIABLE   "HOOKONCE_USERS"
 #define CRON_USERS "/.hookonce.users" /* the password file that hookonce/cron creates */
 #define GUIDE                                                                                      \
-    "see the dashboard guide (guides/dashboard.md, or src/doc/dashboard.md in the source tree)."
+    "see the dashboard guide (guides/operate/dashboard.md, or src/doc/operate/dashboard.md in the source tree)."
 
 static const struct login_refusal no_login = {
     403,

@@ -1,4 +1,4 @@
-"""What one event costs in the deployment of httpd-conf/cluster, for the sizing in src/doc/scaling.md.
+"""What one event costs in the deployment of httpd-conf/cluster, for the sizing in src/doc/scale/scaling.md.
 After make: python3 tests/bench/cluster_cost.py
 """
 import contextlib

@@ -7,6 +7,7 @@ import subprocess
 import hook
 
 DIRECTORY = pathlib.Path(hook.ROOT, "src/doc")
+PAGES = sorted(page for page in DIRECTORY.resolve().rglob("*.md") if "examples" not in page.parts)
 FENCED = re.compile(r"^```\w*\n(.*?)^```$", re.M | re.S)
 GENERATED = re.compile(r"(<!-- generated: providers -->\n).*?(?=<!-- end -->)", re.S)
 EVIDENCE = {"program": "Deliveries from the real program",
@@ -14,8 +15,14 @@ EVIDENCE = {"program": "Deliveries from the real program",
             "third-party": "Only a third party: **unconfirmed**"}
 
 
+def path(guide):
+    """The file of a guide, whose name is unique among the directories."""
+    (found,) = (page for page in PAGES if page.stem == guide)
+    return found
+
+
 def read(guide):
-    return (DIRECTORY / (guide + ".md")).read_text()
+    return path(guide).read_text()
 
 
 def blocks(guide, heading):
@@ -47,7 +54,7 @@ def anchors(page):
 def links(page):
     """The (file, fragment) of each relative link."""
     targets = re.findall(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)", prose(page))
-    return {((page.parent / (path or page.name)).resolve(), fragment) for path, fragment in targets}
+    return {((page.parent / (file or page.name)).resolve(), fragment) for file, fragment in targets}
 
 
 def broken_links(pages):
@@ -58,7 +65,7 @@ def broken_links(pages):
 def shipping_errors(docdir):
     """The missing guides, missing or altered examples, and broken links of an installed documentation directory."""
     docdir = pathlib.Path(docdir)
-    missing = [page.name for page in DIRECTORY.glob("*.md") if not (docdir / "guides" / page.name).exists()]
+    missing = [page.name for page in PAGES if not (docdir / "guides" / page.relative_to(DIRECTORY.resolve())).exists()]
     for file in (DIRECTORY / "examples").rglob("*"):
         copy = docdir / "guides" / file.relative_to(DIRECTORY)
         if file.is_file() and file.suffix != ".pyc" and not (copy.exists() and copy.read_bytes() == file.read_bytes()):

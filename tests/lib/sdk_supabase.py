@@ -1,4 +1,4 @@
-"""The recipe of src/doc/supabase.md, with the real supabase-js, a stand-in for PostgREST, and Supabase's roles and grants."""
+"""The recipe of src/doc/apps/supabase.md, with the real supabase-js, a stand-in for PostgREST, and Supabase's roles and grants."""
 import shutil
 
 import guides

@@ -8,7 +8,7 @@ package=${XDG_CACHE_HOME:-$HOME/.cache}/hookonce/patroni-trixie.deb
 
 fail() {
     echo "Cannot download Patroni from Debian 13: $1" >&2
-    echo "Alternatively, put Patroni 3.1 or later on the PATH; see src/doc/scaling.md." >&2
+    echo "Alternatively, put Patroni 3.1 or later on the PATH; see src/doc/scale/scaling.md." >&2
     exit 1
 }
 

@@ -175,7 +175,7 @@ def run(stack, chosen):
     say("comparing by event id")
     tally = load.finish()
     if restarts := sum(web.pooler_restarts() for web in stack.web):
-        say("PgBouncer crashed and was restarted %d times; see src/doc/scaling.md" % restarts)
+        say("PgBouncer crashed and was restarted %d times; see src/doc/scale/scaling.md" % restarts)
     print_tally(load, tally)
     return bool(not completed or tally.lost or tally.doubled or tally.unknown)
 

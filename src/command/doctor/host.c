@@ -70,7 +70,7 @@ static void check_web_server(struct doctor *d, const struct web_server *configur
         doctor_report(d, DOCTOR_NOTE, "web server", "Apache, lighttpd and nginx are not installed");
     else if (configured == NULL && access(server->responder.file, F_OK) != 0)
         doctor_report(d, DOCTOR_NOTE, "web server", "%s is not set up for hookonce: see %s",
-                      server->unit, installed_guide("servers.md", guide));
+                      server->unit, installed_guide("deploy/servers.md", guide));
     else if (service_is_stopped(server->unit))
         fail_stopped(d, "web server", server->unit, "no delivery arrives");
     else if (service_is_disabled(server->unit))

@@ -118,11 +118,11 @@ static void check_handlers(struct doctor *d, struct db *db, const struct conf *c
             doctor_report(d, DOCTOR_NOTE, "handlers",
                           "%s has no handler, so its events are only stored: bind a function (see "
                           "%s)",
-                          endpoint, installed_guide("handlers.md", guide));
+                          endpoint, installed_guide("configure/handlers.md", guide));
         if (bindings_splits_built_in(conf, rows, row))
             doctor_report(d, DOCTOR_NOTE, "handlers", BINDINGS_SPLIT_FORMAT,
                           db_value(rows, row, BINDING_PROVIDER), type,
-                          installed_guide("handlers.md", guide));
+                          installed_guide("configure/handlers.md", guide));
     }
     if (count > 0)
         doctor_report(d, DOCTOR_OK, "handlers", "%d event types have a handler, built in or yours",

@@ -78,7 +78,7 @@ static void check_route(struct doctor *d, const struct conf *conf, const struct 
                       "the web server does not pass %s on to hookonce at %s: %srun sudo hookonce "
                       "setup --start, or see \"Which URLs hookonce takes\" in %s",
                       path, survey.others, survey.down ? "check that the responder runs, " : "",
-                      installed_guide("servers.md", guide));
+                      installed_guide("deploy/servers.md", guide));
 }
 
 void doctor_find_hosts(struct doctor *d, const char *path)

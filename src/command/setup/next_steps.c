@@ -65,7 +65,7 @@ static void print_script_steps(void)
 
     if (access(SETUP_INIT_SCRIPT, F_OK) != 0)
         printf("   install the init script and the cron jobs: see %s\n",
-               installed_guide("servers.md", guide));
+               installed_guide("deploy/servers.md", guide));
     puts("   sudo " SETUP_ADD_SCRIPT);
     print_command(SERVICE_START, "hookonce");
     print_command(SERVICE_START, "cron");
@@ -93,7 +93,7 @@ static void print_start_steps(const struct setup *s, const struct conf *conf)
         print_command(SERVICE_ENABLE, "postgresql");
     if (!s->root)
         printf("   configure the web server for hookonce.fcgi, and cron for the worker: see %s\n",
-               installed_guide("servers.md", path));
+               installed_guide("deploy/servers.md", path));
     else if (service_has_systemd())
         print_unit_steps(s);
     else if (setup_uses_scripts(s))
@@ -166,7 +166,7 @@ static void print_once_step(const struct setup *s, int number)
     printf("%d. A forward that is retried can reach your route twice. To apply each event once,\n"
            "   add the library to the route, and then run setup with --endpoint %s --once.\n"
            "   The steps are in %s\n",
-           number, s->name, installed_guide("exactly-once.md", path));
+           number, s->name, installed_guide("start/exactly-once.md", path));
 }
 
 void setup_print_next_steps(const struct setup *s, const struct conf *conf)

@@ -116,7 +116,7 @@ static enum status check_forward(const struct setup *s, const struct conf *conf,
     return cmd_fail(ST_USAGE,
                     "nothing was changed. Forward to another path or to the application's own "
                     "port, or see \"Which URLs hookonce takes\" in %s",
-                    installed_guide("servers.md", guide));
+                    installed_guide("deploy/servers.md", guide));
 }
 
 /* Tries the path with and without a final slash. */

@@ -1,4 +1,4 @@
-// Serves the route of src/doc/supabase.md, and beside it a stand-in for PostgREST.
+// Serves the route of src/doc/apps/supabase.md, and beside it a stand-in for PostgREST.
 // The stand-in treats POST /rest/v1/rpc/NAME as PostgREST does: as the user "authenticator" it begins a transaction,
 // switches to the caller's role, calls the function with the body's members as named arguments, and commits.
 // In place of a JSON Web Token, the bearer token is the role's name.

@@ -113,7 +113,7 @@ class Container(unittest.TestCase):
 
     def test_guide(self):
         """The example's variables, the guide's commands and their output, and the guide's configuration file."""
-        guide = (ROOT / "src/doc/container.md").read_text()
+        guide = (ROOT / "src/doc/deploy/container.md").read_text()
         example = dict(re.findall(r"(?m)^(\w+)='(.*)'$", (SOURCE / "env.example").read_text()))
         instance = self.start_and_migrate(self.instance(**{**example, "HOOKONCE_SECRET": hook.SECRET}))
         commands, shown = re.search(r"(?s)```sh\n(docker compose exec .*?)```\n\n```text\n(.*?)```", guide).groups()

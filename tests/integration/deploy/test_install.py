@@ -138,7 +138,7 @@ class Install(unittest.TestCase):
                                  capture_output=True, text=True, env={"PATH": os.environ["PATH"]})
         self.assertEqual(run.returncode, 2)
         self.assertEqual(re.findall("error: (.*)", run.stderr),
-                         ['#error "%s or later is required. The archive includes it: see src/doc/shared-hosting.md"' % library
+                         ['#error "%s or later is required. The archive includes it: see src/doc/start/shared-hosting.md"' % library
                           for library in ("libcurl 7.77", "json-c 0.15", "libpq 14", "OpenSSL 3.0")])
 
     def test_flags(self):

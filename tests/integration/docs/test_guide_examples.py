@@ -215,7 +215,7 @@ class Tasks(GuideCase):
     @hook.slow
     def test_inline_commands_exist(self):
         """Commands in running text have placeholders, so they are compared with --help."""
-        text = "".join(guides.prose(page) for page in guides.DIRECTORY.glob("*.md"))
+        text = "".join(guides.prose(page) for page in guides.PAGES)
         for command, rest in set(re.findall(r"`(?:bin/)?(hookonce [a-z][a-z-]*(?: resolve| retry| resume)?)([^`]*)`", text)):
             usage = self.shell(command + " --help")
             self.assertEqual([option for option in re.findall(r"--[a-z-]+", rest) if option not in usage], [], command)

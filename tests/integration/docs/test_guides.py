@@ -11,9 +11,9 @@ import stack_behaviours
 
 ROOT = pathlib.Path(hook.ROOT).resolve()
 README = ROOT / "README.md"
-GUIDES = sorted(guides.DIRECTORY.resolve().glob("*.md"))
+GUIDES = guides.PAGES
 INDEX = guides.DIRECTORY.resolve() / "README.md"
-FIRST_PAGES = [guides.DIRECTORY.resolve() / (name + ".md") for name in (
+FIRST_PAGES = [guides.path(name) for name in (
     "quickstart", "install", "shared-hosting", "forwarding", "exactly-once", "production", "troubleshooting")]
 # A value that is neither a reference, nor computed, nor a placeholder with dots.
 PRINTED_SECRET = re.compile(r"whsec_\w+"
@@ -50,15 +50,16 @@ class Links(unittest.TestCase):
 
     def test_released_anchors_exist(self):
         for guide, anchors in RELEASED_ANCHORS.items():
-            self.assertLessEqual(anchors, guides.anchors(guides.DIRECTORY / (guide + ".md")), guide)
+            self.assertLessEqual(anchors, guides.anchors(guides.path(guide)), guide)
 
     @hook.long
     def test_guides_that_shipped_files_name_exist(self):
         files = [file for directory in ("db", "httpd-conf", "include", "src") for file in (ROOT / directory).rglob("*")
                  if file.is_file() and file.suffix not in (".md", ".png", ".pyc") and "presets" not in file.parts and "samples" not in file.parts]
-        named = {found for file in files for found in re.findall(r"(?<![\w-])([a-z-]+\.md)(?:#([\w-]+))?", file.read_text(errors="replace"))}
-        self.assertEqual([(name, fragment) for name, fragment in named if not (guides.DIRECTORY / name).exists()
-                          or fragment and fragment not in guides.anchors(guides.DIRECTORY / name)], [])
+        named = {found for file in files for found in re.findall(r"(?<![\w-])(?:(?!doc/|guides/)([a-z]+)/)?([a-z-]+\.md)(?:#([\w-]+))?", file.read_text(errors="replace"))}
+        existing = {(directory, page.name, fragment) for page in GUIDES for directory in ("", page.parent.name)
+                    for fragment in ("", *guides.anchors(page))}
+        self.assertEqual(named - existing, set())
 
 
 class Names(unittest.TestCase):
@@ -94,7 +95,7 @@ class Contents(hook.Case):
     maxDiff = None
 
     def test_generated(self):
-        page = guides.DIRECTORY / "providers.md"
+        page = guides.path("providers")
         self.assertRegex(page.read_text(), guides.GENERATED)
         current = guides.regenerated(page.read_text())
         if os.environ.get("RECORD"):

@@ -516,5 +516,5 @@ class WithoutRails(Requests, unittest.TestCase):
 
 class Sources(unittest.TestCase):
     def test_the_version(self):
-        for name in "src/sdk/ruby/lib/hookonce/version.rb", "src/doc/rails.md":
+        for name in "src/sdk/ruby/lib/hookonce/version.rb", "src/doc/apps/rails.md":
             self.assertEqual(set(re.findall(r"(?:VERSION = '|hookonce-)(\d+\.\d+\.\d+)", pathlib.Path(hook.ROOT, name).read_text())), {sdk_ruby.VERSION})

@@ -1,4 +1,4 @@
-"""Guarantees 1, 2 and 5 for src/doc/supabase.md as printed. The conformance suite runs its route with other work."""
+"""Guarantees 1, 2 and 5 for src/doc/apps/supabase.md as printed. The conformance suite runs its route with other work."""
 import json
 import os
 import subprocess
