@@ -16,7 +16,9 @@ EVIDENCE = {"program": "Deliveries from the real program",
 
 
 def path(guide):
-    """The file of a guide, whose name is unique among the directories."""
+    """The file of a guide, whose name is unique among the directories. README is the project's, not the index."""
+    if guide == "README":
+        return pathlib.Path(hook.ROOT, "README.md").resolve()
     (found,) = (page for page in PAGES if page.stem == guide)
     return found
 

@@ -13,7 +13,7 @@ import hook
 import private_server
 import walkthrough
 
-README = "../../README", "Book a payment on a server"
+README = "README", "Install on a server"
 PROMPTS = "Provider", "URL path", "Web server", "Database"
 # Without sudo, hookonce runs as a user who cannot read the configuration.
 UNPRIVILEGED = 'hookonce() { setpriv --reuid nobody --regid nogroup --clear-groups hookonce "$@"; }\n'
@@ -74,7 +74,7 @@ class FirstDay(unittest.TestCase):
 
     def follow_the_readme(self):
         """Returns the secret that setup was given."""
-        commands, shown, sql = guides.blocks(*README)
+        commands, shown = guides.blocks(*README)
         *install, setup, trigger = commands.splitlines()
         self.type("\n".join(install))
         secret, = quoted(*README, r".*whsec_.*")
@@ -82,7 +82,7 @@ class FirstDay(unittest.TestCase):
         self.assertNotIn("pg_dump", self.host.converse(setup, (*((prompt, "") for prompt in PROMPTS), ("secret", secret))))
         self.type(trigger, shown)
         self.assertEqual(self.query("SELECT count(*) FROM ledger_entries"), ["1"])
-        self.enter_sql(*quoted(*README, r"sudo .* psql .*"), sql)
+        self.enter_sql(*quoted(*README, r"sudo .* psql .*"), *guides.blocks("README", "Or handle it in SQL"))
         return secret
 
     def write_a_handler(self):

@@ -173,7 +173,7 @@ class Tasks(GuideCase):
         self.assertShown("retention", "Erase one customer's data")
 
     def test_spool_and_cron(self):
-        self.configure("spool = on\n", top=guides.blocks("outages", "When the database is down")[0])
+        self.configure("spool = on\n", top=guides.blocks("outages", "Set up a spool yourself")[0])
         self.db.sql("ALTER ROLE %s NOLOGIN" % self.user)
         responder, body = self.responder(), hook.paid("evt_1")
         self.assertAnswer(responder.request(hook.signed(body), body), 200, "spooled")
@@ -191,6 +191,13 @@ class Tasks(GuideCase):
         self.assertShown("providers", "Add an endpoint")
         self.assertShown("retention", "Data retention")
         self.assertEqual(self.db.count("webhook_inbox", "payload ? 'data'"), 1)
+
+    def test_the_readmes_forward(self):
+        section, _ = guides.blocks("README", "Forward it to your application")
+        self.write("hookonce.billing.secret", hook.SECRET)
+        self.env["HOOKONCE_CONF"] = self.write("conf", "database = env:DATABASE_URL\n" + section.replace("/etc", self.dir))
+        self.assertAnswer(self.cgi(customer("customer.updated", "evt_1"), path="/webhooks/stripe"), 200, "accepted")
+        self.assertEqual(self.db.sql("SELECT sink, state FROM hookonce_forwards"), [("billing", "waiting")])
 
     def test_rotate_a_secret(self):
         self.write("hookonce.billing.secret", "whsec_old")

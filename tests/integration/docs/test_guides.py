@@ -33,6 +33,18 @@ class Protocol(unittest.TestCase):
         self.assertCountEqual(listed, [*stack_behaviours.SAME_ROWS, *stack_behaviours.NO_ROWS, *stack_behaviours.OTHERS])
 
 
+class Readme(unittest.TestCase):
+    def test_its_php_is_from_the_script_that_the_tests_run(self):
+        _, call = guides.blocks("README", "Forward it to your application")
+        self.assertIn(call, guides.blocks("shared-hosting", "Forward to your site")[0])
+
+    def test_its_speeds_are_those_of_the_benchmarks(self):
+        def numbers(text):
+            return set(re.findall(r"\d+(?:[,.]\d+)*", text))
+        speed = guides.read("README").split("## Speed")[1].split("##")[0]
+        self.assertLessEqual(numbers(speed), numbers(guides.read("benchmarks")))
+
+
 class Links(unittest.TestCase):
     def test_targets_exist(self):
         pages = [page for directory in ("db", "httpd-conf", "src", "tests") for page in (ROOT / directory).rglob("*.md")]

@@ -1,11 +1,9 @@
 """The tutorial, followed by an ordinary user in a copy of the clone."""
 import os
-import pathlib
 import re
 import unittest
 
 import foreground
-import guides
 import hook
 import walkthrough
 
@@ -18,11 +16,6 @@ class Tutorial(unittest.TestCase):
         self.assertIn("hookonce trigger", "\n".join(COMMANDS[:3]))
         self.assertIn("hookonce check-route", "\n".join(COMMANDS[:8]))
         self.assertNotRegex("\n".join(COMMANDS), "&&|;|sudo")
-
-    def test_the_readme_quotes_it(self):
-        commands, printed = (block[1].splitlines() for block in list(guides.FENCED.finditer(pathlib.Path(hook.ROOT, "README.md").read_text()))[1:3])
-        self.assertEqual([line.split("#")[0].strip() for line in commands], COMMANDS[:4])
-        self.assertLessEqual(set(printed), {line for step in STEPS if step.language == "text" for line in step.code.splitlines()})
 
     @hook.slow
     def test_every_step(self):
