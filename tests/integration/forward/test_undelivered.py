@@ -1,5 +1,5 @@
-"""The table UNDELIVERED EVENTS in hookonce(1). Each row has the test of its name, which shows that the route gets nothing,
-that the operator sees it where the row says, and that the row's undo delivers the event once."""
+"""The tables of the guide "Undelivered events". Each row has the test of its name, which shows that the route gets nothing,
+that the operator sees it where the row says, and that the row's remedy delivers the event once."""
 import glob
 import json
 import os
@@ -9,6 +9,7 @@ import tempfile
 import time
 import unittest
 
+import guides
 import hook
 from forward_case import STRIPE, Forward, event
 from receiver import Receiver
@@ -19,14 +20,11 @@ NOW = int(time.time())
 
 
 def table():
-    """Maps the test name of each row to the bold terms in its columns "Where it shows" and "Undo"."""
-    with open(os.path.join(hook.ROOT, "src/man/hookonce.1")) as f:
-        text = re.search(r"^\.Sh UNDELIVERED EVENTS\n.*?^\.TS\n(.*?)^\.TE", f.read(), re.M | re.S).group(1)
+    """Maps the test name of each row to the code spans in its columns "Where it shows" and "What to do"."""
     rows = {}
-    for row in re.findall(r"^_\n(T\{.*?T\})$", text.replace("\\-", "-"), re.M | re.S):
-        cause, *cells = row.split("\t")
-        name = re.search(r"\\fI(.*?)\.\\fP", cause).group(1)
-        rows["test_" + re.sub(r"\W", "_", name.lower())] = [set(re.findall(r"\\fB(.*?)\\fP", cell)) for cell in cells]
+    for row in re.findall(r"^\| (?!Case )(.*) \|$", guides.read("undelivered"), re.M):
+        name, _, *cells = row.split(" | ")
+        rows["test_" + re.sub(r"\W", "_", name.lower())] = [set(re.findall(r"`(.*?)`", cell)) for cell in cells]
     return rows
 
 
