@@ -1,0 +1,297 @@
+# Tests, benchmarks and lint. The Makefile includes this file, so run make in the top directory. No object depends on
+# this file: after you change a compiler flag here, run make clean.
+
+# Debian's packages, by what uses them. The suites of make debian need only CORE_TEST_PACKAGES. git and libinih-dev build
+# earlier releases for the upgrade tests.
+CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist curl faketime strace procps openssl php-cli
+TEST_PACKAGES = $(CORE_TEST_PACKAGES) apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd mandoc jq
+SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch cron mmdebstrap buildah iproute2 \
+	patroni python3-etcd etcd-server haproxy logrotate \
+	mariadb-server-core mariadb-client-core python3-pymysql php-mysql php-sqlite3 php-laravel-framework wordpress \
+	composer php-fpm php-zip php-nyholm-psr7 php-doctrine-orm php-symfony-cache php-symfony-framework-bundle \
+	ruby-activejob ruby-delayed-job-active-record ruby-sinatra bundler \
+	python3-mysqldb ruby-railties ruby-activerecord ruby-mysql2 ruby-pg ruby-sqlite3 puma prometheus-alertmanager docker-registry
+STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
+LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer rubocop
+
+.PHONY: test test-long test-slow test-all test-boot test-programs test-deps slow-deps unit faults soak fuzz coverage asan \
+	matrix debian mutants bench
+
+##@ Test
+
+# SUITES narrows a run to these files or directories. Tests often wait, so there are more JOBS than cores. The slow
+# tests get fewer, because many of them run a build or several servers.
+PYTEST = pytest-3 -n $(or $(JOBS),6)
+
+test test-long: JOBS ?= 8
+test: test-programs ## install dependencies and run the quick tests (about three minutes)
+	@B=$(B) $(PYTEST) -m 'not slow and not long' $(SUITES)
+
+test-long: test-programs ## run the tests that take a CPU second or more, but need no further packages
+	@B=$(B) $(PYTEST) -m 'long and not slow' $(SUITES)
+
+test-slow: test-programs slow-deps ## run the slow tests: fault injection, web servers, browser, soak
+	@+$(SUBMAKE) replays
+	@B=$(B) $(PYTEST) -m slow $(SUITES)
+
+test-all: test-programs slow-deps ## run all tests
+	@+$(SUBMAKE) replays
+	@B=$(B) $(PYTEST) $(SUITES)
+
+unit: $(B)/tests ## run the unit tests (database tests need DATABASE_URL)
+	$(B)/tests
+
+test-programs: test-deps ## build what the tests run, before you call pytest yourself
+	@+$(SUBMAKE) all faults sdk $(B)/tests $(B)/nomem
+
+test-deps: ## install what make test needs
+	@tests/packages.sh $(PACKAGES) $(TEST_PACKAGES)
+
+slow-deps:
+	@tests/packages.sh $(SLOW_PACKAGES)
+	@python3 tests/lib/conda.py
+
+CRITERION_LIBS = $(call ask,CRITERION_LIBS,--libs criterion)
+TEST_OBJ = $(patsubst tests/%.c,$(B)/%.o,$(wildcard tests/unit/*.c tests/unit/*/*.c)) # they mirror the sources
+
+$(B)/tests: $(TEST_OBJ) $(B)/hookonce.a
+	$(CC) $(ALL_LDFLAGS) -o $@ $^ $(LIBS) $(CRITERION_LIBS)
+
+$(B)/unit/%.o: tests/unit/%.c Makefile | $(SQL_HEADERS)
+	@mkdir -p $(@D)
+	$(CC) $(ALL_CPPFLAGS) -Itests/unit $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
+
+faults: $(B)-faults/hookonce.fcgi $(B)-faults/hookonce ## build with fault injection points, in build-faults
+
+# Only the files that have such points are compiled again. The linker takes the others from the archive.
+FAULT_OBJ := $(patsubst src/%.c,$(B)-faults/%.o,$(shell grep -l postgres/fault.h $(SOURCES)))
+
+$(B)-faults/hookonce.fcgi: $(B)/main/fcgi.o
+$(B)-faults/hookonce: $(B)/main/cli.o
+$(B)-faults/hookonce.fcgi $(B)-faults/hookonce: $(FAULT_OBJ) $(B)/hookonce.a
+	$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(B)/hookonce.a $(FCGI_LIBS) $(LIBS)
+
+$(FAULT_OBJ): $(B)-faults/%.o: src/%.c Makefile | $(SQL_HEADERS)
+	@mkdir -p $(@D)
+	$(CC) $(ALL_CPPFLAGS) -DHOOKONCE_FAULTS $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
+
+-include $(wildcard $(FAULT_OBJ:.o=.d))
+
+# All allocations of a delivery fail, one after the other (tests/integration/receive/test_memory.py).
+$(B)/nomem: tests/tools/nomem.c tests/fuzz/input.c $(B)/hookonce.a
+	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) \
+		-Wl,--wrap=json_tokener_parse_ex -o $@ $^ $(LIBS)
+
+##@ Test in depth
+
+.PHONY: asan-programs
+asan-programs: test-deps
+	@+$(SUBMAKE) B=build-asan OPT='-O1 -g' HARDEN='-fPIE' \
+		SAN='-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer' \
+		all faults replays sdk build-asan/tests
+
+# TESTS narrows the run. Here, quick includes the tests of make test-long.
+ASAN_TESTS_quick = -m 'not slow'
+ASAN_TESTS_slow = -m slow
+asan: asan-programs $(if $(filter quick,$(TESTS)),,slow-deps) ## run all tests, or SUITES=tests/unit, under AddressSanitizer and UBSan
+	@B=build-asan $(PYTEST) $(ASAN_TESTS_$(TESTS)) $(SUITES)
+
+# MUTANTS="3 spool" selects by group number or by word.
+mutants: test-deps slow-deps ## run mutation tests: breaking a guarantee must fail a test
+	@+$(SUBMAKE) all $(B)/tests
+	@python3 tests/tools/mutants.py $(B) $(MUTANTS)
+
+# TIME in seconds; SEED reproduces a run.
+soak: test-deps ## run random deliveries and crashes for an hour, then verify the ledger
+	@+$(SUBMAKE) all
+	@B=$(B) SOAK_SECONDS=$(or $(TIME),3600) SOAK_SEED=$(or $(SEED),0) HANG_SECONDS=0 pytest-3 -s -m slow tests/integration/receive/test_soak.py
+
+FUZZ_TARGETS = $(filter-out input,$(basename $(notdir $(wildcard tests/fuzz/*.c))))
+
+.PHONY: replays
+replays: $(FUZZ_TARGETS:%=$(B)/replay_%)
+
+# TIME in seconds for each target; what they find is kept in build-fuzz/corpus.
+fuzz: test-deps ## fuzz the parsers of untrusted input
+	@tests/packages.sh clang libclang-rt-14-dev
+	@+$(SUBMAKE) B=build-fuzz CC=clang WERROR= OPT='-O1 -g' HARDEN=-fPIE \
+		SAN='-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined' \
+		$(FUZZ_TARGETS:%=build-fuzz/fuzz_%)
+	@B=build-fuzz tests/fuzz/run.sh $(or $(TIME),60)
+
+coverage: test-deps ## report line coverage of the fuzz corpus
+	@tests/packages.sh clang libclang-rt-14-dev llvm-14
+	@+$(SUBMAKE) B=build-cov CC=clang WERROR= OPT='-O1 -g' HARDEN=-fPIE \
+		SAN='-fsanitize=fuzzer-no-link -fprofile-instr-generate -fcoverage-mapping' $(FUZZ_TARGETS:%=build-cov/fuzz_%)
+	@B=build-cov tests/fuzz/run.sh 0
+
+$(B)/fuzz_%: tests/fuzz/%.c tests/fuzz/input.c tests/fuzz/input.h $(B)/hookonce.a
+	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -fsanitize=fuzzer -o $@ \
+		$(filter %.c %.a,$^) $(FCGI_LIBS) $(LIBS)
+
+$(B)/replay_%: tests/fuzz/%.c tests/fuzz/input.c tests/tools/replay.c tests/fuzz/input.h $(B)/hookonce.a
+	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter %.c %.a,$^) $(FCGI_LIBS) $(LIBS)
+
+##@ Test on other systems
+
+# PG="13 19" selects major versions, SUITES=tests/unit selects tests.
+matrix: test-deps $(if $(filter slow all,$(TESTS)),slow-deps) ## run the database tests on each PostgreSQL major version from 13
+	@+$(SUBMAKE) all $(B)/tests
+	@B=$(B) SUITES="$(SUITES)" tests/tools/matrix.sh $(PG)
+
+# SUITES selects other tests, and then installs what all quick tests need.
+debian: ## build and test on the other Debian release, 12 or 13 (5 minutes)
+	@tests/tools/debian.sh $(PACKAGES) $(if $(SUITES),$(TEST_PACKAGES),$(CORE_TEST_PACKAGES)) $(STYLE_PACKAGES)
+
+# One part after the other, also with -j: two test runs would see each other's ports and processes.
+HOST_PARTS = hosts-archive hosts-ubuntu-24.04 hosts-ubuntu-22.04
+.PHONY: hosts $(HOST_PARTS)
+hosts: ## test the archives on simulated hosts, and the source with Ubuntu's versions (root, micromamba)
+	@+for part in $(HOST_PARTS); do $(SUBMAKE) $$part || exit; done
+
+# HOSTS="Suexec or Arm64" selects classes of test_archive.py.
+hosts-archive: test-deps
+	@tests/packages.sh mmdebstrap busybox-static qemu-user-static python3-aiosmtpd
+	@+$(SUBMAKE) all dist
+	@B=$(B) pytest-3 tests/hosts -k "$(HOSTS)"
+
+hosts-ubuntu-22.04 hosts-ubuntu-24.04: hosts-ubuntu-%: test-deps
+	@+PYTHONPATH=tests/lib python3 -B tests/hosts/ubuntu.py $* $(B)-ubuntu-$*
+
+# Installs the last commit, not the working tree.
+test-boot: test-deps ## follow the guides on a clean Debian 13 with systemd and with sysvinit, and reboot it (root)
+	@tests/packages.sh git mmdebstrap systemd-container python3-aiosmtpd
+	@+$(SUBMAKE) all
+	@B=$(B) BOOT_PACKAGES="$(PACKAGES) $(DEB_PACKAGES)" HANG_SECONDS=0 pytest-3 $(or $(SUITES),tests/integration/deploy/test_boot*.py)
+
+# CLUSTER="--sites 200 move kill" adds a second cluster and a move; CLUSTER=--help lists the options.
+.PHONY: run-cluster
+run-cluster: deps ## run a Patroni cluster on loopback, kill its leader under load, and compare the events
+	@+$(SUBMAKE) all
+	@B=$(B) tests/tools/run-cluster.sh $(CLUSTER)
+
+##@ Measure and lint
+
+# Compares throughput with pgbench and an empty responder: BENCH="--reps 1 --grow 0" is quick.
+# BASELINE names the build directory of another version to compare with.
+bench: test-deps ## run the benchmarks
+	@tests/packages.sh gnuplot-nox
+	@+$(SUBMAKE) all $(B)/load $(B)/delay $(B)/empty.fcgi $(B)/connect
+	@B=$(B) python3 tests/bench/bench.py $(BENCH)
+	@$(if $(BENCH),,B=$(B) python3 tests/bench/outbox.py)
+	@$(if $(BENCH),,for name in workloads application apache cgi_forward idle backlog; do \
+		B=$(B) python3 tests/bench/$$name.py $(BASELINE:%=--baseline %) || exit; done)
+	@$(if $(BENCH),,B=$(B) pytest-3 -qs tests/bench/large_messages.py tests/bench/graph_batch.py)
+
+$(B)/load: tests/bench/load.c $(call OBJ,$(addprefix common/,digest encode buf clock random))
+	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(CRYPTO_LIBS)
+
+$(B)/delay: tests/bench/delay.c
+	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^
+
+$(B)/empty.fcgi: tests/bench/empty.c
+	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS)
+
+$(B)/connect: tests/bench/connect.c
+	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS) -lpq
+
+CHECKS = check-roles check-format check-headers check-layers check-man check-sql check-tidy check-paths check-scripts \
+	check-mutants check-types check-php check-ruby check-javascript check-words
+.PHONY: lint lint-deps $(CHECKS)
+
+lint: lint-deps ## run the style checks and static analysis
+	@+$(SUBMAKE) $(CHECKS)
+
+lint-deps:
+	@tests/packages.sh $(BUILD_PACKAGES) $(LINT_PACKAGES)
+
+check-headers check-tidy check-mutants: | $(SQL_HEADERS)
+
+check-roles: $(B)/roles.sql
+	diff -u db/roles.sql $<
+
+# Word splitting is intentional (SC2046).
+check-scripts:
+	shellcheck -S warning -e SC2046 .ci/run tests/*.sh tests/*/*.sh httpd-conf/*.sh httpd-conf/*.init httpd-conf/cluster/*.sh httpd-conf/container/*.sh httpd-conf/packaging/*/*.sh \
+		src/sdk/*.sh src/sdk/*/*.sh
+	flake8
+
+check-mutants:
+	@B=$(B) PYTHONDONTWRITEBYTECODE=1 python3 tests/tools/mutants.py --check
+
+# Django has no type stubs. The Python package is checked in the environment of tests/lib/conda.py, which has SQLAlchemy 2.
+MYPY = mypy --strict --ignore-missing-imports --allow-subclassing-any
+check-types: lint-deps
+	$(MYPY) --cache-dir=build-mypy src/doc/examples/*.py db/examples/*.py httpd-conf/cluster/*.py
+	python=$$(PYTHONPATH=tests/lib python3 -B -c 'import conda; print(conda.program("python"))') && \
+		"$$python" -m $(MYPY) --cache-dir=build-mypy/sdk src/sdk/python/hookonce src/sdk/python/webhook_marks
+
+# A one-file example both declares and runs code.
+PHP_SOURCES = $(filter %.php,$(GUIDES) $(SDK_SOURCES)) httpd-conf/hookonce-check.php
+check-php: lint-deps
+	for f in $(PHP_SOURCES) httpd-conf/*.php tests/data/stacks/*.php; do php -l $$f || exit 1; done
+	phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects $(PHP_SOURCES)
+
+check-ruby: lint-deps
+	rubocop --cache false --config tests/tools/rubocop.yml src/sdk/ruby tests/data/stacks/*.ru
+
+check-javascript: lint-deps
+	PYTHONPATH=tests/lib python3 -B tests/tools/eslint.py
+	PYTHONPATH=tests/lib python3 -B tests/tools/tsc.py
+
+check-words:
+	@python3 tests/tools/words.py
+
+check-format:
+	clang-format --dry-run --Werror $(SOURCES) $(HEADERS) $(TARBALL)/*.c tests/*/*.[ch] tests/unit/*/*.c
+
+check-man:
+	mandoc -T lint -W warning $(MAN)
+
+# Parameters have names, except in the effects of users' handlers in C.
+check-sql:
+	@awk -v lint=1 -f src/postgres/statements.awk src/inbox/handler_invoice.sql $(filter-out src/inbox/handler_%,$(call in_src,sql))
+	@python3 tests/tools/queue_sql.py db/schema.sql $(filter src/outbox/% src/admin/message% src/admin/backlog%,$(call in_src,sql))
+
+# Every header compiles alone.
+check-headers:
+	@for h in $(HEADERS); do \
+		$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) -x c -fsyntax-only $$h || exit 1; done
+
+check-layers: $(B)/hookonce.a
+	@tests/tools/layers.sh $< $(PARTS)
+
+# clang-tidy also reports the warnings that make CC=clang would. Its analyzer is a sixth faster with huge pages.
+check-tidy: $(B)/migrations.c
+	cppcheck -q --std=c11 --error-exitcode=1 --inline-suppr --enable=warning,performance,portability \
+		-Iinclude $(ALL_CPPFLAGS) -isrc/common/minimum_versions.c src $(TARBALL)
+	@ls -S $(SOURCES) | GLIBC_TUNABLES=glibc.malloc.hugetlb=1 xargs -P $$(nproc) -n 4 sh -c 'clang-tidy --quiet --warnings-as-errors="*" "$$@" -- \
+		$(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) $(CLANG_WARN) 2>/dev/null' clang-tidy
+
+# GCC's static analyzer: leaks and use after free.
+check-paths:
+	@+$(SUBMAKE) B=build-paths CC=gcc OPT='-O1 -fanalyzer' all
+
+##@ Regenerate files that are kept in git
+
+.PHONY: roles
+roles: $(B)/roles.sql ## regenerate db/roles.sql from src/admin/privilege_table.c
+	cp $< db/roles.sql
+
+$(B)/roles.sql: tests/tools/roles_sql.c $(B)/hookonce.a db/roles.sql
+	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $(B)/roles_sql $< $(B)/hookonce.a $(LIBS)
+	{ sed '/^-- Generated/q' db/roles.sql && $(B)/roles_sql; } > $@
+
+.PHONY: schema
+schema: ## regenerate src/admin/schema_objects.sql from the migrations
+	@python3 -B tests/tools/schema_objects.py
+
+.PHONY: docs
+docs: all ## regenerate the provider lists in src/doc
+	@B=$(B) RECORD=1 pytest-3 -q tests/integration/docs/test_guides.py -k test_generated
+
+.PHONY: screenshot
+screenshot: all slow-deps ## regenerate the README's picture of the dashboard
+	@tests/packages.sh pngquant
+	@B=$(B) SCREENSHOT=$(B)/dashboard.png pytest-3 -q tests/integration/dashboard/test_browser.py -k test_screenshot
+	pngquant --force --nofs --output src/doc/dashboard.png 128 $(B)/dashboard.png
