@@ -75,7 +75,7 @@ class Section:
         return found[1]
 
     def follow(self, label):
-        return Section(*self.find(r"\[%s\]\((.*?)\)" % label).split(".md#"))
+        return Section(*os.path.basename(self.find(r"\[%s\]\((.*?)\)" % label)).split(".md#"))
 
 
 def fill_in(file, lines):
