@@ -22,6 +22,9 @@ PROGRAMS = ("/hookonce", "/hookonce.fcgi", "/hookonce-page.cgi")
 TEST_PROGRAMS = ("/tests", "/nomem", "-faults/hookonce.fcgi")
 HANG_SECONDS = int(os.environ.get("HANG_SECONDS", 1800))  # 0: no limit
 
+# As in lib/hook.py, which cannot be imported before pytest_configure.
+sys.path[:0] = glob.glob("%s/lib/[a-z]*/" % TESTS)
+
 # These start first, so that no worker is left alone with one at the end. The others follow by file size.
 LONGEST = ("test_container", "test_conformance", "test_stack", "test_move", "test_memory", "test_fault_injection", "test_debian_package", "test_tarball",
            "test_web_servers", "test_outages", "test_schema_damage", "test_configuration", "test_privileges", "test_agreement",

@@ -14,8 +14,8 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
-import guides  # noqa: E402
 import hook  # noqa: E402
+import guides  # noqa: E402
 
 TARGET = 1.3
 # name, requests in flight, whether the guide's handler is bound

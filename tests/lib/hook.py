@@ -18,6 +18,7 @@ import signal
 import socket
 import struct
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -33,6 +34,9 @@ FIXTURES = os.path.join(TESTS, "data/fixtures")
 REPORTS = os.path.join(TESTS, "data/reports")
 SERVER = os.environ.get("TEST_CLUSTER", "")  # folder of the private cluster
 CONNINFO = os.environ.get("TEST_CONNINFO", "")  # its connection string, dbname last
+
+# The modules in the subdirectories of lib are imported by their bare names. A script imports hook first.
+sys.path[:0] = glob.glob(TESTS + "/lib/[a-z]*/")
 TEMPLATE = "migrated"  # the database that each test copies
 SECRET = "whsec_test_secret"
 PATH = "/stripe/billing"

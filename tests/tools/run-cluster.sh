@@ -3,4 +3,4 @@
 set -eu
 cd "$(dirname "$0")/../.."
 tests/packages.sh python3
-PYTHONPATH=tests/lib exec python3 -B tests/tools/run_cluster.py "$@"
+PYTHONPATH=tests/lib:tests/lib/cluster exec python3 -B tests/tools/run_cluster.py "$@"

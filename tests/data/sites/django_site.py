@@ -1,4 +1,4 @@
-"""A Django site with a view that ignores the method, and with the usual error mails. tests/lib/harm_sites.py describes its checks,
+"""A Django site with a view that ignores the method, and with the usual error mails. tests/lib/apps/harm_sites.py describes its checks,
 faults and files."""
 import base64
 import hmac

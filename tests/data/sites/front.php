@@ -1,7 +1,7 @@
 <?php
 
 // The router of PHP's web server: stands for the host, and for plugins that respond before the route.
-// tests/lib/harm_sites.py describes the faults.
+// tests/lib/apps/harm_sites.py describes the faults.
 
 [$fault, $until] = explode(' ', file_get_contents('fault')) + ['', 0];
 $page = match ($fault) {

@@ -1,6 +1,6 @@
 <?php
 
-// A route that ignores the method. tests/lib/harm_sites.py describes its checks and its files.
+// A route that ignores the method. tests/lib/apps/harm_sites.py describes its checks and its files.
 
 chdir(getenv('SITE'));
 require 'once.php';

@@ -1,4 +1,4 @@
-"""A Django project with the app webhook_marks beside it. tests/lib/stack_apps.py describes the modes of its route.
+"""A Django project with the app webhook_marks beside it. tests/lib/apps/stack_apps.py describes the modes of its route.
 
 METHOD chooses "function" or "middleware" in place of the decorator.
 """

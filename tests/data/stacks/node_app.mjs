@@ -1,4 +1,4 @@
-// An Express or node:http application with apply-once.mjs beside it. tests/lib/stack_apps.py describes the modes of its route.
+// An Express or node:http application with apply-once.mjs beside it. tests/lib/apps/stack_apps.py describes the modes of its route.
 import { createHmac } from "node:crypto";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";

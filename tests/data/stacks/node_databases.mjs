@@ -10,7 +10,7 @@
 //
 //   nested(tx, work)    runs a transaction block; without tx, an outermost one
 //   borrow(tx)          returns a connection for a helper's transaction, which is tx if there is one, and a function that releases it
-//   close(tx), invalid(tx, id), afterCommit(tx, callback)   as in tests/lib/stack_behaviours.py
+//   close(tx), invalid(tx, id), afterCommit(tx, callback)   as in tests/lib/apps/stack_behaviours.py
 const { href, protocol, pathname } = new URL(process.env.APP_DATABASE);
 const kind = { "postgresql:": "pg", "mysql:": "mysql", "sqlite:": "sqlite" }[protocol];
 const isolationLevel = process.env.APP_ISOLATION;

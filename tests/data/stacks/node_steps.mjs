@@ -1,4 +1,4 @@
-// Runs the steps that tests/lib/stack_behaviours.py describes, with a library as node_databases.mjs returns it.
+// Runs the steps that tests/lib/apps/stack_behaviours.py describes, with a library as node_databases.mjs returns it.
 import { appendFileSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 

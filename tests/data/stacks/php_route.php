@@ -1,6 +1,6 @@
 <?php
 
-// The route that the PHP applications share. tests/lib/stack_apps.py and php_apps.py describe its modes,
+// The route that the PHP applications share. tests/lib/apps/stack_apps.py and php_apps.py describe its modes,
 // and stack_behaviours.py the steps that an event may bring.
 
 function app_file(string $name): string

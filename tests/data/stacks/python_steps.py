@@ -1,4 +1,4 @@
-"""Runs the steps of tests/lib/stack_behaviours.py. They are coroutines, which a synchronous application runs with finish()."""
+"""Runs the steps of tests/lib/apps/stack_behaviours.py. They are coroutines, which a synchronous application runs with finish()."""
 import asyncio
 import contextlib
 import inspect

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 # A Rails application with the gem, or with a copy of ApplyOnce in app/controllers/concerns. With FUNCTION it calls
-# Hookonce.once, and otherwise it uses the concern. tests/lib/stack_apps.py describes the modes of its route.
+# Hookonce.once, and otherwise it uses the concern. tests/lib/apps/stack_apps.py describes the modes of its route.
 # With JOBS it has Active Job, and the file "queue" makes the work enqueue a job.
 require 'logger'
 require 'fileutils'
@@ -73,7 +73,7 @@ class InvalidRow < Row
   validates :session_id, absence: true
 end
 
-# The steps of tests/lib/stack_behaviours.py.
+# The steps of tests/lib/apps/stack_behaviours.py.
 class Steps
   def initialize(connection, raw: false)
     @connection = connection

@@ -53,7 +53,7 @@ async function rpc(request) {
   }
 }
 
-/** The steps of tests/lib/stack_behaviours.py, which the SQL function play runs. */
+/** The steps of tests/lib/apps/stack_behaviours.py, which the SQL function play runs. */
 async function scenario(request, { steps, second, plain, ignore_second }) {
   const supabase = createClient(origin, "service_role");
   const call = (steps) => (plain ? supabase.rpc("play", { steps }).throwOnError().then(() => ({})) : once(request, supabase, "play", steps));

@@ -1,6 +1,6 @@
 <?php
 
-// The router of a WordPress site with the plugin. tests/lib/sdk_wordpress.py describes its parameters and files.
+// The router of a WordPress site with the plugin. tests/lib/apps/sdk_wordpress.py describes its parameters and files.
 // On the command line, it installs WordPress, or runs the PHP code in its argument.
 
 define('ABSPATH', __DIR__ . '/');

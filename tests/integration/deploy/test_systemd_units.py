@@ -1,5 +1,5 @@
 """Each shipped systemd unit leaves its program the system calls that real work takes. The units' own
-filters are laid on by tests/lib/confined.py: no systemd needs to run."""
+filters are laid on by tests/lib/deploy/confined.py: no systemd needs to run."""
 import glob
 import json
 import os

@@ -43,7 +43,7 @@ class Reports(health_case.Case):
             self.assertEqual(re.findall(r'#define SDK_VERSION +"(.*?)"', f.read()), [VERSION])
 
     def test_every_shipped_library_can_be_recognized_as_old(self):
-        names = {adapter.library for path in pathlib.Path(hook.TESTS, "lib").glob("sdk_*.py")
+        names = {adapter.library for path in pathlib.Path(hook.TESTS, "lib/apps").glob("sdk_*.py")
                  for adapter in getattr(importlib.import_module(path.stem), "ADAPTERS", [])}
         shipped = re.search(r"shipped\[\] = \{(.*?)\}", pathlib.Path(hook.ROOT, "src/outbox/forward/sdk_report.c").read_text(), re.S)[1]
         self.assertLessEqual(names, set(re.findall(r'"(.*?)"', shipped)))

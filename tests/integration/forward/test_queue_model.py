@@ -1,5 +1,5 @@
 """Guarantees 1, 2 and 7 for forwards and messages: in random histories of the queue, each application gets what the reference model
-says (tests/lib/queue_model.py), when the retry rule says (queue_schedule.py), and the queue drains. MODEL_SEED=7 repeats one
+says (tests/lib/outbox/queue_model.py), when the retry rule says (queue_schedule.py), and the queue drains. MODEL_SEED=7 repeats one
 history; MODEL_SEEDS=1-200 plays many."""
 import contextlib
 import os

@@ -152,7 +152,8 @@ class Soak(hook.Case):
         subprocess.run([hook.OPERATOR, "config"], env=self.env, check=True, stdout=subprocess.DEVNULL)
 
     def application(self, *args):
-        return subprocess.Popen([sys.executable, "-B", soak_application.__file__, self.db.url, str(self.application_port), *args])
+        return subprocess.Popen([sys.executable, "-B", soak_application.__file__, self.db.url, str(self.application_port), *args],
+                                env={**os.environ, "PYTHONPATH": hook.TESTS + "/lib"})
 
     def count(self, **amounts):
         with self.lock:

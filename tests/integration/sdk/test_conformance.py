@@ -1,6 +1,6 @@
 """Guarantees 1 and 2 for every library: each adapter follows src/doc/reference/protocol.md, in an application on a real database.
 
-Each tests/lib/sdk_LANGUAGE.py lists its ADAPTERS, and each gets a class LANGUAGE_Adapter_Database here. After make sdk:
+Each tests/lib/apps/sdk_LANGUAGE.py lists its ADAPTERS, and each gets a class LANGUAGE_Adapter_Database here. After make sdk:
 
     SDK=node pytest-3 tests/integration/sdk/test_conformance.py               one language; the others are not imported
     SDK=node pytest-3 tests/integration/sdk/test_conformance.py -k _Knex_     one adapter
@@ -20,7 +20,7 @@ An adapter is a subclass of stack_apps.Application. Its install() creates webhoo
     configures_level  True if the application puts APP_ISOLATION, when that is set, into its library's options for MySQL
     marks           the table of marks, if webhook_marks is only a view of it
     exempt          {name of a test: the reason why it cannot apply}
-    lacks, refuses  see tests/lib/stack_behaviours.py, which also describes the events that bring their own work
+    lacks, refuses  see tests/lib/apps/stack_behaviours.py, which also describes the events that bring their own work
 
 The application gets APP_DATABASE, APP_SERVER, PORT, STRIPE_WEBHOOK_SECRET and HOOKONCE_SECRET, which has white space around it.
 The first start also gets MIGRATE. A request during the set-up needs stack_signer.headers(). The application must outlive
@@ -593,5 +593,5 @@ def define_classes(language, adapters):
                 globals()[name] = hook.slow(type(name, (*bases, Forward), members))
 
 
-for path in sorted(pathlib.Path(hook.TESTS, "lib").glob("sdk_%s.py" % os.environ.get("SDK", "*"))):
+for path in sorted(pathlib.Path(hook.TESTS, "lib/apps").glob("sdk_%s.py" % os.environ.get("SDK", "*"))):
     define_classes(path.stem.removeprefix("sdk_"), importlib.import_module(path.stem).ADAPTERS)

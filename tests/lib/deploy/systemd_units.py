@@ -12,4 +12,4 @@ TIMED = [os.path.join(CONF, "hookonce-%s.service" % n) for n in ("drain", "check
 
 
 def under(unit):
-    return [sys.executable, os.path.join(hook.TESTS, "lib/confined.py"), unit]
+    return [sys.executable, os.path.join(hook.TESTS, "lib/deploy/confined.py"), unit]
