@@ -27,7 +27,7 @@ class Configuration(hook.Case):
             (self.directory / name).write_text(hook.SECRET)
         self.env = hook.environment(HOOKONCE_CONF=str(self.conf))
         (self.whole,) = guides.blocks("configuration", "A whole file")
-        self.github = guides.blocks("configuration", "Add an endpoint")[1]
+        self.github = guides.blocks("configuration", "Add an endpoint")[0]
 
     def write(self, text):
         self.conf.write_text(text.replace("postgresql:///billing", self.db.url).replace("http://127.0.0.1:3000", self.shop.url)
