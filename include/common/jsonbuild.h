@@ -1,25 +1,49 @@
-/* jsonbuild.h: builds a json-c document and checks for failed allocations once, at the end.
+/* jsonbuild.h: writes JSON at the end of a buf, which holds a complete document after every call.
+ * The buf remembers a failure, so the caller checks it once, at the end.
  * Each value is added to a parent: as the member name, or with name NULL as an array element.
- * A parent may be NULL after a failure. */
+ * Write in document order: an object or array is finished when its parent gets another value. */
 #ifndef HOOKONCE_JSONBUILD_H
 #define HOOKONCE_JSONBUILD_H
 
 #include "common/buf.h"
-#include <json-c/json_object.h>
 #include <stdint.h>
 
+/* An object or array that values can be added to. */
 struct jsonbuild {
-    struct json_object *node;
-    struct buf *out; /* marked as failed without memory */
+    struct buf *out;
+    int depth;       /* the number of closing brackets at the end of out, from its own on */
+    uint64_t arrays; /* a bit for each of them that is square; the lowest is its own */
 };
 
-/* Takes ownership of value, for which NULL means no memory. Returns it as a parent. */
-struct jsonbuild jsonbuild_add(struct jsonbuild parent, const char *name,
-                               struct json_object *value);
-/* NULL becomes null. */
+/* Initialize out, without a size limit, and start a document there. */
+struct jsonbuild jsonbuild_new_object(struct buf *out);
+struct jsonbuild jsonbuild_new_array(struct buf *out);
+/* Returns the parent for one value, without a name, that is appended to an initialized buf. */
+struct jsonbuild jsonbuild_append(struct buf *out);
+/* Returns the object whose closing brace is the last byte of out. */
+struct jsonbuild jsonbuild_reopen(struct buf *out);
+/* Returns whether nothing was added to a parent, and nothing has failed. */
+bool jsonbuild_is_empty(struct jsonbuild parent) MUST_CHECK;
+
+struct jsonbuild jsonbuild_object(struct jsonbuild parent, const char *name);
+struct jsonbuild jsonbuild_array(struct jsonbuild parent, const char *name);
+/* Adds a string from text in UTF-8. NULL becomes null. */
 void jsonbuild_text(struct jsonbuild parent, const char *name, const char *text);
+/* Adds a string from any bytes, as jsonquote writes it. */
+void jsonbuild_bytes(struct jsonbuild parent, const char *name, const char *bytes, size_t len);
 void jsonbuild_number(struct jsonbuild parent, const char *name, int64_t number);
-/* Appends the document and a newline to root.out, and frees the document. */
-void jsonbuild_finish(struct jsonbuild root);
+void jsonbuild_real(struct jsonbuild parent, const char *name, double number);
+void jsonbuild_bool(struct jsonbuild parent, const char *name, bool value);
+/* Adds a value that is valid JSON already, byte for byte. NULL becomes null. */
+void jsonbuild_json(struct jsonbuild parent, const char *name, const char *json);
+
+/* Add a value that the caller appends to parent.out between the two calls. With name NULL in an
+ * object, the caller appends the name and a colon first. jsonbuild_begin returns parent.out. */
+struct buf *jsonbuild_begin(struct jsonbuild parent, const char *name);
+void jsonbuild_end(struct jsonbuild parent);
+
+/* Appends len bytes as a string that jsonb accepts: NUL and invalid UTF-8 become U+FFFD. The keys
+ * of some events are digests of this spelling, so it must not change. */
+void jsonquote(const char *bytes, size_t len, struct buf *out);
 
 #endif

@@ -1,25 +1,24 @@
 #include "admin/bindings.h"
 
 #include "admin/bindings.sql.h"
+#include "common/jsonbuild.h"
 #include "inbox/handler.h"
 
-#include <json-c/json_object.h>
 #include <string.h>
 
-static void add_binding(struct json_object *list, const char *key, const char *name,
+static void add_binding(struct jsonbuild list, const char *key, const char *name,
                         const char *provider)
 {
-    struct json_object *row = json_object_new_object();
+    struct jsonbuild row = jsonbuild_object(list, NULL);
 
-    json_object_object_add(row, key, json_object_new_string(name));
-    json_object_object_add(row, "provider", json_object_new_string(provider));
-    json_object_array_add(list, row);
+    jsonbuild_text(row, key, name);
+    jsonbuild_text(row, "provider", provider);
 }
 
-/* Returns the configured endpoints and the handlers in C, as $known of bindings_list. */
-static struct json_object *list_known(const struct conf *conf)
+/* Writes the configured endpoints and the handlers in C, as $known of bindings_list. */
+static void list_known(const struct conf *conf, struct buf *json)
 {
-    struct json_object *all = json_object_new_object(), *list = json_object_new_array();
+    struct jsonbuild all = jsonbuild_new_object(json), list = jsonbuild_array(all, "endpoints");
     const struct handler *handler;
     const char *provider;
 
@@ -28,24 +27,22 @@ static struct json_object *list_known(const struct conf *conf)
             add_binding(list, "name", conf->endpoints[i].name,
                         conf->endpoints[i].policy.scheme->provider);
     }
-    json_object_object_add(all, "endpoints", list);
-    list = json_object_new_array();
+    list = jsonbuild_array(all, "in_c");
     for (size_t n = 0; (handler = handler_nth(n, &provider)) != NULL; n++)
         add_binding(list, "event_type", handler->type, provider);
-    json_object_object_add(all, "in_c", list);
-    return all;
 }
 
 enum status bindings_list(struct db *db, const struct conf *conf, const char *endpoint,
                           struct db_rows **rows)
 {
-    struct json_object *json = list_known(conf);
-    const char *text = json_object_to_json_string_ext(json, JSON_C_TO_STRING_PLAIN);
-    enum status status;
+    struct buf json;
+    enum status status = ST_NOMEM;
 
-    status =
-        db_query(db, SQL(bindings_list, .known = JSON(text), .endpoint = TEXT(endpoint)), rows);
-    json_object_put(json);
+    list_known(conf, &json);
+    if (!buf_failed(&json))
+        status = db_query(
+            db, SQL(bindings_list, .known = JSON(json.data), .endpoint = TEXT(endpoint)), rows);
+    buf_release(&json);
     return status;
 }
 

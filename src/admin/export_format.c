@@ -1,6 +1,6 @@
 /* Writes records as JSON Lines and as CSV (RFC 4180). */
 #include "admin/export.h"
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 
 #include <string.h>
 

@@ -36,17 +36,16 @@ bool messages_resends(const struct message_filter *filter)
 
 static void write_kinds(const struct conf_sink *sink, const struct db_rows *rows, struct buf *kinds)
 {
-    const struct jsonbuild root = {json_object_new_array(), kinds};
+    const struct jsonbuild root = jsonbuild_array(jsonbuild_append(kinds), NULL);
 
     for (int row = 0; row < db_rows_count(rows); row++) {
         if (conf_sink_takes(sink, db_value(rows, row, 0), db_value(rows, row, 1), "")) {
-            const struct jsonbuild kind = jsonbuild_add(root, NULL, json_object_new_array());
+            const struct jsonbuild kind = jsonbuild_array(root, NULL);
 
             jsonbuild_text(kind, NULL, db_value(rows, row, 0));
             jsonbuild_text(kind, NULL, db_value(rows, row, 1));
         }
     }
-    jsonbuild_finish(root);
 }
 
 /* Only the configuration knows which messages a sink takes. So this writes the stored pairs of

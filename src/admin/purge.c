@@ -92,7 +92,7 @@ static void add_taken_kinds(struct jsonbuild out, const struct conf *conf,
 {
     for (int row = 0; row < db_rows_count(kinds); row++) {
         if (is_taken(conf, kinds, row)) {
-            const struct jsonbuild kind = jsonbuild_add(out, NULL, json_object_new_array());
+            const struct jsonbuild kind = jsonbuild_array(out, NULL);
 
             jsonbuild_text(kind, NULL, db_value(kinds, row, 0));
             jsonbuild_text(kind, NULL, db_value(kinds, row, 1));
@@ -102,7 +102,7 @@ static void add_taken_kinds(struct jsonbuild out, const struct conf *conf,
 
 static enum status find_taken_kinds(struct db *db, const struct conf *conf, struct buf *kinds)
 {
-    const struct jsonbuild root = {json_object_new_array(), kinds};
+    const struct jsonbuild root = jsonbuild_array(jsonbuild_append(kinds), NULL);
     enum status status = ST_OK;
 
     for (size_t i = 0; i < ARRAY_LEN(kinds_sql) && status == ST_OK; i++) {
@@ -113,7 +113,6 @@ static enum status find_taken_kinds(struct db *db, const struct conf *conf, stru
             add_taken_kinds(root, conf, rows);
         db_rows_free(rows);
     }
-    jsonbuild_finish(root);
     return buf_failed(kinds) ? ST_NOMEM : status;
 }
 

@@ -5,7 +5,7 @@
 #include "admin/schema.h"
 #include "admin/schema_objects.sql.h"
 #include "common/buf.h"
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 
 #include <stdio.h>
 #include <string.h>

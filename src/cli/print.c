@@ -1,20 +1,40 @@
 #include "cli/print.h"
 
+#include "common/jsonbuild.h"
 #include "common/text.h"
 
-#include <json-c/json_object.h>
+#include <json-c/json_tokener.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 enum { COLUMNS_MAX = 24 };
 
-static void print_text(const char *text)
+enum status print_json(struct buf *json, int layout)
 {
-    struct json_object *string = json_object_new_string(text);
+    struct json_object *tree = buf_failed(json) ? NULL : json_tokener_parse(json->data);
+    const char *text =
+        json_object_to_json_string_ext(tree, layout | JSON_C_TO_STRING_NOSLASHESCAPE);
+    bool failed = tree == NULL || text == NULL;
 
-    fputs(json_object_to_json_string_ext(string, JSON_C_TO_STRING_NOSLASHESCAPE), stdout);
-    json_object_put(string);
+    if (!failed)
+        puts(text);
+    json_object_put(tree);
+    buf_release(json);
+    return failed ? cmd_fail(ST_NOMEM, "out of memory") : ST_OK;
+}
+
+void print_json_element(struct buf *json, bool first)
+{
+    if (buf_failed(json)) /* leaves the array invalid, so that no reader takes it for complete */
+        cmd_fail(ST_NOMEM, "out of memory");
+    printf("%s\n%s", first ? "[" : ",", buf_failed(json) ? "?" : json->data);
+    buf_release(json);
+}
+
+void print_json_end(int count)
+{
+    puts(count > 0 ? "\n]" : "[\n]");
 }
 
 static bool is_text(enum view_kind kind)
@@ -24,9 +44,9 @@ static bool is_text(enum view_kind kind)
 
 void view_print_json(const struct view *view, const struct db_rows *rows)
 {
-    putchar('[');
     for (int row = 0; row < db_rows_count(rows); row++) {
-        const char *before = row == 0 ? "\n{" : ",\n{";
+        struct buf json;
+        struct jsonbuild object = jsonbuild_new_object(&json);
 
         for (const struct view_column *c = view->columns; c < view->columns + view_count(view);
              c++) {
@@ -34,17 +54,14 @@ void view_print_json(const struct view *view, const struct db_rows *rows)
 
             if (c->name == NULL)
                 continue;
-            printf("%s\"%s\":", before, c->name);
-            before = ",";
-            /* JSON from the database is printed as it is: json-c cannot represent every value. */
-            if (value != NULL && is_text(c->kind))
-                print_text(value);
+            if (is_text(c->kind))
+                jsonbuild_text(object, c->name, value);
             else
-                fputs(value == NULL ? "null" : value, stdout);
+                jsonbuild_json(object, c->name, value);
         }
-        putchar('}');
+        print_json_element(&json, row == 0);
     }
-    puts("\n]");
+    print_json_end(db_rows_count(rows));
 }
 
 /* The columns that have a title, and their indexes in the view. */

@@ -1,7 +1,7 @@
 #include "cli/cmd.h"
+#include "cli/print.h"
 #include "command/send/signer.h"
 #include "common/jsonbuild.h"
-#include "common/jsonquote.h"
 #include "common/text.h"
 #include "conf/preset.h"
 
@@ -247,13 +247,15 @@ static void print_one(const struct provider *p)
 /* Adds a text, and releases it. */
 static void add_buffer(struct jsonbuild to, const char *name, struct buf *text)
 {
-    jsonbuild_add(to, name, buf_failed(text) ? NULL : json_object_new_string(text->data));
+    if (buf_failed(text))
+        buf_starve(to.out);
+    jsonbuild_text(to, name, text->data);
     buf_release(text);
 }
 
 static void add_places(struct jsonbuild to, const char *name, const struct scheme_place *of)
 {
-    struct jsonbuild list = jsonbuild_add(to, name, json_object_new_array());
+    struct jsonbuild list = jsonbuild_array(to, name);
     struct buf rule;
 
     buf_init(&rule, TEXT_MAX);
@@ -279,7 +281,7 @@ static void add_retries(struct jsonbuild to, const struct conf_endpoint *e)
     if (e->retry.window == RETRY_UNKNOWN && !e->sends_once)
         jsonbuild_text(to, "repeats", NULL);
     else
-        jsonbuild_add(to, "repeats", json_object_new_boolean(!e->sends_once));
+        jsonbuild_bool(to, "repeats", !e->sends_once);
     if (e->retry.window == RETRY_NONE)
         jsonbuild_number(to, "retry_window", 0);
     else
@@ -288,7 +290,7 @@ static void add_retries(struct jsonbuild to, const struct conf_endpoint *e)
     jsonbuild_text(to, "retry_on", e->retry.on);
     jsonbuild_text(to, "retry_signature",
                    e->policy.tolerance > 0 ? retry_signature_name(e->retry.signature) : NULL);
-    jsonbuild_add(to, "retry_suspends", json_object_new_boolean(e->retry.suspends));
+    jsonbuild_bool(to, "retry_suspends", e->retry.suspends);
     jsonbuild_text(to, "mode", conf_mode_name(e->mode));
     add_seconds(to, "tolerance", e->policy.tolerance);
     jsonbuild_number(to, "outage_status", conf_failure_code(e, 503));
@@ -301,18 +303,18 @@ static void add_evidence(struct jsonbuild to, const struct preset *preset)
 {
     struct jsonbuild sources;
 
-    jsonbuild_add(to, "payments", json_object_new_boolean(preset->payments));
+    jsonbuild_bool(to, "payments", preset->payments);
     jsonbuild_text(to, "evidence", preset_evidence_name(preset->evidence));
     jsonbuild_text(to, "source", preset->sources[0]);
     jsonbuild_text(to, "event_time_source", preset->time_source);
-    sources = jsonbuild_add(to, "sources", json_object_new_array());
+    sources = jsonbuild_array(to, "sources");
     for (int i = 0; preset->sources[i] != NULL; i++)
         jsonbuild_text(sources, NULL, preset->sources[i]);
 }
 
 static void add_provider(struct jsonbuild all, const struct provider *p)
 {
-    struct jsonbuild to = jsonbuild_add(all, NULL, json_object_new_object()), parts;
+    struct jsonbuild to = jsonbuild_object(all, NULL), parts;
     struct buf section;
 
     jsonbuild_text(to, "provider", p->preset->name);
@@ -322,7 +324,7 @@ static void add_provider(struct jsonbuild all, const struct provider *p)
     add_places(to, "previous_id", endpoint(p)->own.older_id);
     add_places(to, "type", scheme_shown(p)->type);
     add_retries(to, endpoint(p));
-    parts = jsonbuild_add(to, "unsigned", json_object_new_array());
+    parts = jsonbuild_array(to, "unsigned");
     add_unsigned(scheme_shown(p), add_json, &parts);
     jsonbuild_text(to, "wants", p->expects.data);
     jsonbuild_text(to, "setup", p->preset->setup);
@@ -333,22 +335,14 @@ static void add_provider(struct jsonbuild all, const struct provider *p)
     add_evidence(to, p->preset);
 }
 
-static enum status print_json(const struct provider *providers, int count)
+static enum status print_providers_json(const struct provider *providers, int count)
 {
-    struct buf errors = {0};
-    struct jsonbuild all = {json_object_new_array(), &errors};
-    const char *text;
-    bool failed;
+    struct buf json;
+    struct jsonbuild all = jsonbuild_new_array(&json);
 
     for (int i = 0; i < count; i++)
         add_provider(all, &providers[i]);
-    text = json_object_to_json_string_ext(all.node,
-                                          JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE);
-    failed = text == NULL || buf_failed(&errors);
-    if (!failed)
-        puts(text);
-    json_object_put(all.node);
-    return failed ? cmd_fail(ST_NOMEM, "out of memory") : ST_OK;
+    return print_json(&json, JSON_C_TO_STRING_PRETTY);
 }
 
 static const char hmac_template[] =
@@ -390,18 +384,17 @@ static const char hmac_template[] =
 /* Prints the template for a custom provider. */
 static enum status print_template(bool json)
 {
-    struct buf quoted;
-    enum status status;
+    struct buf text;
+    struct jsonbuild provider;
 
-    buf_init(&quoted, TEXT_MAX);
-    jsonquote(hmac_template, strlen(hmac_template), &quoted);
-    status = buf_status(&quoted, ST_NOMEM);
-    if (status == ST_OK && json)
-        printf("[{\"provider\":\"hmac\",\"section\":%s}]\n", quoted.data);
-    else if (status == ST_OK)
+    if (!json) {
         fputs(hmac_template, stdout);
-    buf_release(&quoted);
-    return status == ST_OK ? ST_OK : cmd_fail(status, "out of memory");
+        return ST_OK;
+    }
+    provider = jsonbuild_object(jsonbuild_new_array(&text), NULL);
+    jsonbuild_text(provider, "provider", "hmac");
+    jsonbuild_text(provider, "section", hmac_template);
+    return print_json(&text, JSON_C_TO_STRING_PLAIN);
 }
 
 /* Reads the named provider, or without a name all providers. */
@@ -440,7 +433,7 @@ static enum status providers_list(struct command *c)
         return print_template(c->json);
     status = read_providers(c, providers, &count);
     if (status == ST_OK && c->json)
-        status = print_json(providers, count);
+        status = print_providers_json(providers, count);
     else if (status == ST_OK && c->count > 0)
         print_one(&providers[0]);
     else if (status == ST_OK)

@@ -2,14 +2,15 @@
 #include "admin/audit.h"
 #include "cli/cmd.h"
 #include "cli/names.h"
+#include "cli/print.h"
 #include "common/audience.h"
 #include "common/clock.h"
+#include "common/jsonbuild.h"
 #include "common/stop.h"
 #include "common/text.h"
 #include "conf/tenant.h"
 
 #include <inttypes.h>
-#include <json-c/json_object.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -27,8 +28,9 @@ static const struct cmd_option options[] = {
 
 struct report {
     bool bar;
-    struct json_object *json; /* with --json: the output, and its array of events */
-    struct json_object *events;
+    bool json; /* --json was given */
+    struct buf output;
+    struct jsonbuild root, events; /* in output */
     int64_t shown;
     int64_t found, missing, done, failed; /* of all endpoints */
     bool incomplete;
@@ -41,18 +43,14 @@ static void clear_line(const struct report *t)
         fputs("\r\033[K", stderr);
 }
 
-static void add_event(struct json_object *events, const char *id, const char *type,
+static void add_event(struct jsonbuild events, const char *id, const char *type,
                       const char *outcome)
 {
-    struct json_object *event = json_object_new_object();
+    struct jsonbuild event = jsonbuild_object(events, NULL);
 
-    if (event == NULL || json_object_array_add(events, event) != 0) {
-        json_object_put(event);
-        return;
-    }
-    json_object_object_add(event, "event_id", json_object_new_string(id));
-    json_object_object_add(event, "event_type", json_object_new_string(type));
-    json_object_object_add(event, "outcome", json_object_new_string(outcome));
+    jsonbuild_text(event, "event_id", id);
+    jsonbuild_text(event, "event_type", type);
+    jsonbuild_text(event, "outcome", outcome);
 }
 
 static void report_event(void *to, const char *id, const char *type, const char *outcome)
@@ -64,7 +62,7 @@ static void report_event(void *to, const char *id, const char *type, const char 
     text_clean(clean[0], sizeof(clean[0]), id, 120, 0);
     text_clean(clean[1], sizeof(clean[1]), type, 120, 0);
     text_clean(clean[2], sizeof(clean[2]), outcome, 120, 0);
-    if (t->json != NULL)
+    if (t->json)
         add_event(t->events, clean[0], clean[1], clean[2]);
     else
         printf("%s %s %s\n", clean[0], clean[1], clean[2]);
@@ -92,27 +90,21 @@ static void progress(void *to, const struct reconcile *r)
         fprintf(stderr, ", waiting for %" PRId64 " s", r->waits_until - clock_wall());
 }
 
-static void print_json(const struct report *t)
+static void print_totals_json(struct report *t)
 {
-    const char *text;
-
-    json_object_object_add(t->json, "events", json_object_get(t->events));
-    json_object_object_add(t->json, "found", json_object_new_int64(t->found));
-    json_object_object_add(t->json, "missing", json_object_new_int64(t->missing));
-    json_object_object_add(t->json, "done", json_object_new_int64(t->done));
-    json_object_object_add(t->json, "failed", json_object_new_int64(t->failed));
-    json_object_object_add(t->json, "complete", json_object_new_boolean(!t->incomplete));
-    text = json_object_to_json_string_ext(t->json,
-                                          JSON_C_TO_STRING_SPACED | JSON_C_TO_STRING_NOSLASHESCAPE);
-    if (text != NULL)
-        puts(text);
+    jsonbuild_number(t->root, "found", t->found);
+    jsonbuild_number(t->root, "missing", t->missing);
+    jsonbuild_number(t->root, "done", t->done);
+    jsonbuild_number(t->root, "failed", t->failed);
+    jsonbuild_bool(t->root, "complete", !t->incomplete);
+    print_json(&t->output, JSON_C_TO_STRING_SPACED);
 }
 
-static void print_totals(const struct report *t)
+static void print_totals(struct report *t)
 {
     clear_line(t);
-    if (t->json != NULL)
-        print_json(t);
+    if (t->json)
+        print_totals_json(t);
     else
         printf("%" PRId64 " events found, %" PRId64 " missing, %" PRId64 " done, %" PRId64
                " failed\n",
@@ -253,19 +245,13 @@ static enum status reconcile_check(struct command *c)
 
 static enum status reconcile_start(struct command *c)
 {
-    struct report report = {.bar = isatty(STDERR_FILENO) != 0};
-    enum status status = ST_OK;
+    struct report report = {.bar = isatty(STDERR_FILENO) != 0, .json = c->value[JSON] != NULL};
+    enum status status;
 
-    if (c->value[JSON] != NULL) {
-        report.json = json_object_new_object();
-        report.events = json_object_new_array();
-        if (report.json == NULL || report.events == NULL)
-            status = cmd_fail(ST_NOMEM, "out of memory");
-    }
-    if (status == ST_OK)
-        status = reconcile_selected(c, &report);
-    json_object_put(report.events);
-    json_object_put(report.json);
+    report.root = jsonbuild_new_object(&report.output);
+    report.events = jsonbuild_array(report.root, "events");
+    status = reconcile_selected(c, &report);
+    buf_release(&report.output);
     return status;
 }
 

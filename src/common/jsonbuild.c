@@ -1,40 +1,185 @@
 #include "common/jsonbuild.h"
 
-static bool attach(struct json_object *parent, const char *name, struct json_object *value)
+#include "common/jsontext.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { DEPTH_MAX = 64 }; /* the bits of jsonbuild.arrays */
+
+/* Avoids printf, because a text may have millions of line breaks or quotes. */
+static void add_escape(unsigned c, struct buf *out)
 {
-    return parent != NULL && (name != NULL ? json_object_object_add(parent, name, value)
-                                           : json_object_array_add(parent, value)) == 0;
+    static const char hex[] = "0123456789abcdef";
+    const char escape[] = {'\\',       'u', hex[c >> 12], hex[c >> 8 & 15], hex[c >> 4 & 15],
+                           hex[c & 15]};
+
+    buf_add(out, escape, sizeof(escape));
 }
 
-struct jsonbuild jsonbuild_add(struct jsonbuild parent, const char *name, struct json_object *value)
+void jsonquote(const char *bytes, size_t len, struct buf *out)
 {
-    if (value != NULL && attach(parent.node, name, value))
-        return (struct jsonbuild){value, parent.out};
-    json_object_put(value);
-    buf_starve(parent.out);
-    return (struct jsonbuild){NULL, parent.out};
+    size_t copied = 0, i = 0;
+
+    buf_text(out, "\"");
+    while (i < len) {
+        unsigned char c = (unsigned char)bytes[i];
+        size_t step = c < 0x80 ? c != 0 : jsontext_utf8(bytes + i, len - i);
+
+        if (step > 0 && c >= ' ' && c != '"' && c != '\\') {
+            i += step;
+            continue;
+        }
+        buf_add(out, bytes + copied, i - copied);
+        add_escape(step == 0 ? 0xfffdU : c, out);
+        copied = ++i;
+    }
+    buf_add(out, bytes + copied, len - copied);
+    buf_text(out, "\"");
+}
+
+/* Appends a string with the short escapes that people expect to read. */
+static void quote_text(const char *text, struct buf *out)
+{
+    static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
+
+    buf_text(out, "\"");
+    while (*text != '\0') {
+        size_t plain = 0;
+        const char *found;
+
+        while ((unsigned char)text[plain] >= ' ' && text[plain] != '"' && text[plain] != '\\')
+            plain++;
+        buf_add(out, text, plain);
+        text += plain;
+        if (*text == '\0')
+            break;
+        found = strchr(special, *text);
+        if (found != NULL)
+            buf_add(out, (const char[]){'\\', letters[found - special]}, 2);
+        else
+            add_escape((unsigned char)*text, out);
+        text++;
+    }
+    buf_text(out, "\"");
+}
+
+struct jsonbuild jsonbuild_append(struct buf *out)
+{
+    return (struct jsonbuild){.out = out};
+}
+
+struct jsonbuild jsonbuild_new_object(struct buf *out)
+{
+    buf_init(out, SIZE_MAX - 1);
+    return jsonbuild_object(jsonbuild_append(out), NULL);
+}
+
+struct jsonbuild jsonbuild_new_array(struct buf *out)
+{
+    buf_init(out, SIZE_MAX - 1);
+    return jsonbuild_array(jsonbuild_append(out), NULL);
+}
+
+struct jsonbuild jsonbuild_reopen(struct buf *out)
+{
+    return (struct jsonbuild){.out = out, .depth = 1};
+}
+
+bool jsonbuild_is_empty(struct jsonbuild parent)
+{
+    const struct buf *out = parent.out;
+    const char *last;
+
+    if (buf_failed(out) || parent.depth == 0)
+        return !buf_failed(out);
+    last = out->data + out->len - parent.depth - 1;
+    return *last == '{' || *last == '[';
+}
+
+struct buf *jsonbuild_begin(struct jsonbuild parent, const char *name)
+{
+    struct buf *out = parent.out;
+    bool first = jsonbuild_is_empty(parent);
+
+    if (buf_failed(out))
+        return out;
+    out->len -= (size_t)parent.depth;
+    buf_text(out, first ? "" : ",");
+    if (name != NULL) {
+        jsonquote(name, strlen(name), out);
+        buf_text(out, ":");
+    }
+    return out;
+}
+
+void jsonbuild_end(struct jsonbuild parent)
+{
+    char closing[DEPTH_MAX];
+
+    for (int i = 0; i < parent.depth; i++)
+        closing[i] = (parent.arrays >> i & 1) != 0 ? ']' : '}';
+    buf_add(parent.out, closing, (size_t)parent.depth);
+}
+
+static struct jsonbuild add_child(struct jsonbuild parent, const char *name, bool is_array)
+{
+    const struct jsonbuild child = {parent.out, parent.depth + 1, parent.arrays << 1 | is_array};
+
+    if (child.depth > DEPTH_MAX) {
+        parent.out->failed = true;
+        return parent;
+    }
+    buf_text(jsonbuild_begin(parent, name), is_array ? "[" : "{");
+    jsonbuild_end(child);
+    return child;
+}
+
+struct jsonbuild jsonbuild_object(struct jsonbuild parent, const char *name)
+{
+    return add_child(parent, name, false);
+}
+
+struct jsonbuild jsonbuild_array(struct jsonbuild parent, const char *name)
+{
+    return add_child(parent, name, true);
 }
 
 void jsonbuild_text(struct jsonbuild parent, const char *name, const char *text)
 {
-    if (text != NULL)
-        jsonbuild_add(parent, name, json_object_new_string(text));
-    else if (!attach(parent.node, name, NULL))
-        buf_starve(parent.out);
+    if (text == NULL) {
+        jsonbuild_json(parent, name, NULL);
+        return;
+    }
+    quote_text(text, jsonbuild_begin(parent, name));
+    jsonbuild_end(parent);
+}
+
+void jsonbuild_bytes(struct jsonbuild parent, const char *name, const char *bytes, size_t len)
+{
+    jsonquote(bytes, len, jsonbuild_begin(parent, name));
+    jsonbuild_end(parent);
 }
 
 void jsonbuild_number(struct jsonbuild parent, const char *name, int64_t number)
 {
-    jsonbuild_add(parent, name, json_object_new_int64(number));
+    buf_format(jsonbuild_begin(parent, name), "%" PRId64, number);
+    jsonbuild_end(parent);
 }
 
-void jsonbuild_finish(struct jsonbuild root)
+void jsonbuild_real(struct jsonbuild parent, const char *name, double number)
 {
-    const char *text = json_object_to_json_string_ext(root.node, JSON_C_TO_STRING_NOSLASHESCAPE);
+    buf_format(jsonbuild_begin(parent, name), "%.17g", number);
+    jsonbuild_end(parent);
+}
 
-    if (root.node == NULL || text == NULL)
-        buf_starve(root.out);
-    else
-        buf_format(root.out, "%s\n", text);
-    json_object_put(root.node);
+void jsonbuild_bool(struct jsonbuild parent, const char *name, bool value)
+{
+    jsonbuild_json(parent, name, value ? "true" : "false");
+}
+
+void jsonbuild_json(struct jsonbuild parent, const char *name, const char *json)
+{
+    buf_text(jsonbuild_begin(parent, name), json != NULL ? json : "null");
+    jsonbuild_end(parent);
 }

@@ -257,11 +257,17 @@ static void collect_withheld(void *pairs, const char *place, const char *advice)
 
 static void add_withheld(struct page *p, const char *request)
 {
-    struct jsonbuild pairs = {json_object_new_object(), &p->html};
+    struct buf json;
+    struct jsonbuild withheld = jsonbuild_new_object(&json);
+    struct json_object *pairs;
 
-    original_each_withheld(request, collect_withheld, &pairs);
-    add_pairs(p, "Withheld from forwards", pairs.node);
-    json_object_put(pairs.node);
+    original_each_withheld(request, collect_withheld, &withheld);
+    pairs = buf_failed(&json) ? NULL : json_tokener_parse(json.data);
+    if (pairs == NULL)
+        buf_starve(&p->html);
+    add_pairs(p, "Withheld from forwards", pairs);
+    json_object_put(pairs);
+    buf_release(&json);
 }
 
 static void add_payload(struct page *p, const struct shown *e)

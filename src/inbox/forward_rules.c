@@ -2,22 +2,32 @@
 
 #include "common/digest.h"
 #include "common/jsonbuild.h"
-#include "provider/field.h"
 #include "provider/renamed_type.h"
 
 #include <inttypes.h>
 #include <limits.h>
+#include <string.h>
+
+/* Returns the first condition, from number n on, that has the place; all->count if none has. */
+static int find_place(const struct conf_conditions *all, const char *place, int n)
+{
+    while (n < all->count && strcmp(all->of[n].place, place) != 0)
+        n++;
+    return n;
+}
 
 static void add_conditions(struct jsonbuild rule, const struct conf_conditions *all)
 {
-    struct jsonbuild when = jsonbuild_add(rule, "when", json_object_new_object());
+    struct jsonbuild when = jsonbuild_object(rule, "when"), patterns;
 
     for (int i = 0; i < all->count; i++) {
-        struct jsonbuild patterns = {field_get(when.node, all->of[i].place), rule.out};
+        const char *place = all->of[i].place;
 
-        if (patterns.node == NULL)
-            patterns = jsonbuild_add(when, all->of[i].place, json_object_new_array());
-        jsonbuild_text(patterns, NULL, all->of[i].pattern);
+        if (find_place(all, place, 0) < i)
+            continue;
+        patterns = jsonbuild_array(when, place);
+        for (int n = i; n < all->count; n = find_place(all, place, n + 1))
+            jsonbuild_text(patterns, NULL, all->of[n].pattern);
     }
 }
 
@@ -25,7 +35,7 @@ static void add_conditions(struct jsonbuild rule, const struct conf_conditions *
  * selects by their previous one. */
 static void add_types(struct jsonbuild rule, const struct conf_sink *sink)
 {
-    struct jsonbuild types = jsonbuild_add(rule, "types", json_object_new_array());
+    struct jsonbuild types = jsonbuild_array(rule, "types");
     const char *type;
 
     for (int i = 0; i < sink->event_types.count; i++)
@@ -46,25 +56,24 @@ static void add_rule(struct jsonbuild rule, const struct conf_sink *sink)
     if (sink->order != NULL)
         jsonbuild_text(rule, "order", sink->order);
     if (sink->latest) {
-        jsonbuild_add(rule, "latest", json_object_new_boolean(true));
+        jsonbuild_bool(rule, "latest", true);
         jsonbuild_text(rule, "time", conf_time_place(sink));
     }
     if (sink->delay_ms > 0)
-        jsonbuild_add(rule, "delay_ms", json_object_new_int(sink->delay_ms));
+        jsonbuild_number(rule, "delay_ms", sink->delay_ms);
 }
 
 void forward_rules(const struct conf_endpoint *endpoint, const struct conf_sink *only,
                    struct buf *out)
 {
-    struct jsonbuild rules = {json_object_new_array(), out};
+    struct jsonbuild rules = jsonbuild_array(jsonbuild_append(out), NULL);
 
     for (int i = 0; i < endpoint->forwards.count; i++) {
         const struct conf_sink *sink = endpoint->forwards.sinks[i];
 
         if (only == NULL || only == sink)
-            add_rule(jsonbuild_add(rules, NULL, json_object_new_object()), sink);
+            add_rule(jsonbuild_object(rules, NULL), sink);
     }
-    jsonbuild_finish(rules);
 }
 
 /* Receipts store these numbers, so their calculation must not change. */

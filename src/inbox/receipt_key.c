@@ -1,7 +1,7 @@
 #include "receipt_key.h"
 
 #include "common/clock.h"
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "common/log.h"
 #include "inbox/event_filter.h"
 #include "inbox/receipt_keys.sql.h"

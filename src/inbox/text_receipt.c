@@ -1,7 +1,7 @@
 #include "text_receipt.h"
 
 #include "common/clock.h"
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "inbox/event_filter.h"
 #include "inbox/text_receipt.sql.h"
 #include "provider/id_rules.h"

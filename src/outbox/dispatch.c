@@ -327,12 +327,10 @@ static const struct queue_kind messages = {
 
 static enum status list_forwards(const struct conf *conf, struct buf *out)
 {
-    const struct jsonbuild root = {json_object_new_object(), out};
+    const struct jsonbuild root = jsonbuild_new_object(out);
 
-    buf_init(out, INT32_MAX);
     for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++)
         jsonbuild_text(root, s->name, s->forwarded != NULL ? s->forwarded->name : "");
-    jsonbuild_finish(root);
     return buf_status(out, ST_NOMEM);
 }
 

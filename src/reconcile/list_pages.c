@@ -4,8 +4,8 @@
 
 #include "common/clock.h"
 #include "common/encode.h"
+#include "common/jsonbuild.h"
 #include "common/jsonpath.h"
-#include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/stop.h"

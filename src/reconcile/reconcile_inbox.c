@@ -4,6 +4,7 @@
 #include "reconcile_internal.h"
 
 #include "common/clock.h"
+#include "common/jsonbuild.h"
 #include "inbox/handler.h"
 #include "reconcile/reconcile_inbox.sql.h"
 
@@ -116,25 +117,23 @@ static enum subscribed is_subscribed(const struct reconcile *r, const struct pro
     return subscriptions_cover(r, event->type, event->created);
 }
 
-static struct json_object *as_json(const struct reconcile *r, struct provider_event *events,
-                                   int count)
+static void list_events(const struct reconcile *r, struct provider_event *events, int count,
+                        struct buf *json)
 {
-    struct json_object *list = json_object_new_array(), *event;
+    struct jsonbuild list = jsonbuild_new_array(json), event;
 
     for (int i = 0; i < count; i++) {
         events[i].state = EVENT_SETTLED;
         if (is_subscribed(r, &events[i]) == SUBSCRIBED_NO)
             continue;
-        event = json_object_new_object();
-        json_object_object_add(event, "n", json_object_new_int(i));
-        json_object_object_add(event, "id", json_object_new_string(events[i].id));
-        json_object_object_add(event, "key", json_object_new_string(events[i].key));
-        json_object_object_add(event, "former_key", json_object_new_string(events[i].former_key));
-        json_object_object_add(event, "created", json_object_new_int64(events[i].created));
-        json_object_object_add(event, "type", json_object_new_string(events[i].type));
-        json_object_array_add(list, event);
+        event = jsonbuild_object(list, NULL);
+        jsonbuild_number(event, "n", i);
+        jsonbuild_text(event, "id", events[i].id);
+        jsonbuild_text(event, "key", events[i].key);
+        jsonbuild_text(event, "former_key", events[i].former_key);
+        jsonbuild_number(event, "created", events[i].created);
+        jsonbuild_text(event, "type", events[i].type);
     }
-    return list;
 }
 
 static void types_in_c(const char *provider, struct buf *out)
@@ -187,12 +186,11 @@ static enum status classify_missing(struct reconcile *r, struct provider_event *
 
 enum status reconcile_compare(struct reconcile *r, struct provider_event *events, int count)
 {
-    struct json_object *json = as_json(r, events, count);
     struct db_rows *rows = NULL;
-    struct buf types, others, siblings;
+    struct buf json, types, others, siblings;
     enum status status;
-    const char *text = json_object_to_json_string_ext(json, JSON_C_TO_STRING_PLAIN);
 
+    list_events(r, events, count, &json);
     buf_init(&types, 65536);
     types_in_c(r->endpoint->policy.scheme->provider, &types);
     buf_init(&others, 65536);
@@ -200,12 +198,12 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
     buf_init(&siblings, SIZE_MAX - 1);
     siblings_of(r, &siblings);
     status =
-        buf_failed(&types) || buf_failed(&others) || buf_failed(&siblings)
+        buf_failed(&json) || buf_failed(&types) || buf_failed(&others) || buf_failed(&siblings)
             ? reconcile_fail(r, ST_NOMEM, "out of memory")
             : reconcile_query(r,
                               SQL(reconcile_compare, .reconciled = reconcile_bind(r),
-                                  .events = JSON(text), .type = TEXT(r->type), .all = BOOL(r->all),
-                                  .own_keys = BOOL(reconcile_has_own_keys(r)),
+                                  .events = JSON(json.data), .type = TEXT(r->type),
+                                  .all = BOOL(r->all), .own_keys = BOOL(reconcile_has_own_keys(r)),
                                   .id_member = TEXT(r->provider->id_member),
                                   .id_header = TEXT(r->provider->id_header),
                                   .siblings = TEXT(siblings.data == NULL ? "" : siblings.data),
@@ -216,7 +214,7 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
         status = classify_missing(r, &events[(int)db_number(rows, i, 0)],
                                   db_value(rows, i, 1)[0] == 't');
     db_rows_free(rows);
-    json_object_put(json);
+    buf_release(&json);
     buf_release(&types);
     buf_release(&others);
     buf_release(&siblings);

@@ -222,11 +222,10 @@ static struct db_arg bind_list(struct buf *json, const struct record_list *list,
 {
     buf_init(json, SIZE_MAX - 1);
     if (list->count > 0) {
-        const struct jsonbuild array = {json_object_new_array(), json};
+        const struct jsonbuild array = jsonbuild_array(jsonbuild_append(json), NULL);
 
         for (int i = 0; i < list->count; i++)
-            describe(jsonbuild_add(array, NULL, json_object_new_object()), list, i);
-        jsonbuild_finish(array);
+            describe(jsonbuild_object(array, NULL), list, i);
     }
     return TEXT(json->data);
 }

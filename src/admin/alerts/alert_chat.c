@@ -12,16 +12,10 @@ enum { DISCORD_CHARACTERS = 2000 };
 
 static struct jsonbuild add_object(struct jsonbuild parent, const char *name, const char *type)
 {
-    struct jsonbuild object = jsonbuild_add(parent, name, json_object_new_object());
+    struct jsonbuild object = jsonbuild_object(parent, name);
 
-    if (type != NULL)
-        jsonbuild_text(object, "type", type);
+    jsonbuild_text(object, "type", type);
     return object;
-}
-
-static struct jsonbuild add_array(struct jsonbuild parent, const char *name)
-{
-    return jsonbuild_add(parent, name, json_object_new_array());
 }
 
 /* Counting bytes is safe whichever way Discord counts characters. */
@@ -31,26 +25,27 @@ static void add_discord(struct jsonbuild root, char *text)
 
     text_clean(content, sizeof(content), text, DISCORD_CHARACTERS, 1);
     jsonbuild_text(root, "content", content);
-    add_array(add_object(root, "allowed_mentions", NULL), "parse");
+    jsonbuild_array(jsonbuild_object(root, "allowed_mentions"), "parse");
 }
 
 /* A workflow posts the Adaptive Cards among the attachments, and accepts any other body without
  * posting it. Unlike a TextBlock, a TextRun interprets no Markdown. */
 static void add_teams(struct jsonbuild root, char *text)
 {
-    struct jsonbuild attachment = add_object(add_array(root, "attachments"), NULL, NULL);
+    struct jsonbuild attachment = jsonbuild_object(jsonbuild_array(root, "attachments"), NULL);
     struct jsonbuild card = add_object(attachment, "content", "AdaptiveCard");
-    struct jsonbuild body = add_array(card, "body");
+    struct jsonbuild body = jsonbuild_array(card, "body");
 
-    jsonbuild_text(root, "type", "message");
-    jsonbuild_text(attachment, "contentType", "application/vnd.microsoft.card.adaptive");
-    jsonbuild_text(card, "version", "1.2");
     for (char *rest, *line = strtok_r(text, "\n", &rest); line != NULL;
          line = strtok_r(NULL, "\n", &rest)) {
-        struct jsonbuild inlines = add_array(add_object(body, NULL, "RichTextBlock"), "inlines");
+        struct jsonbuild inlines =
+            jsonbuild_array(add_object(body, NULL, "RichTextBlock"), "inlines");
 
         jsonbuild_text(add_object(inlines, NULL, "TextRun"), "text", line);
     }
+    jsonbuild_text(card, "version", "1.2");
+    jsonbuild_text(attachment, "contentType", "application/vnd.microsoft.card.adaptive");
+    jsonbuild_text(root, "type", "message");
 }
 
 /* The first row whose pattern matches the URL decides. */
@@ -86,7 +81,7 @@ static void add_members(struct jsonbuild root, const struct alert_message *m,
 
 void message_chat(const struct alert_message *m, struct buf *out)
 {
-    const struct jsonbuild root = {json_object_new_object(), out};
+    const struct jsonbuild root = jsonbuild_object(jsonbuild_append(out), NULL);
     const struct service *service = services;
 
     while (fnmatch(service->pattern, m->conf->channels[m->channel].target.text, 0) != 0)
@@ -94,5 +89,5 @@ void message_chat(const struct alert_message *m, struct buf *out)
     add_members(root, m, STYLE_SLACK, add_text);
     if (service->add != NULL)
         add_members(root, m, service->style, service->add);
-    jsonbuild_finish(root);
+    buf_text(out, "\n");
 }

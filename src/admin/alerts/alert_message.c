@@ -234,13 +234,13 @@ static void add_time(struct jsonbuild item, const char *name, int64_t seconds)
 
 static struct jsonbuild add_alert_object(struct jsonbuild list, const struct alert *a)
 {
-    struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+    struct jsonbuild item = jsonbuild_object(list, NULL);
 
     jsonbuild_text(item, "code", a->code);
     jsonbuild_text(item, "subject", a->subject);
     jsonbuild_text(item, "severity", severity_name((enum severity)a->severity));
     add_time(item, "opened_at", a->opened_at);
-    jsonbuild_add(item, "flapping", json_object_new_boolean(a->flapping != 0));
+    jsonbuild_bool(item, "flapping", a->flapping != 0);
     return item;
 }
 
@@ -261,7 +261,7 @@ static void add_change(struct jsonbuild list, const struct alert_message *m, con
 
 static void add_command_members(struct jsonbuild root, const struct alert_message *m)
 {
-    struct jsonbuild list = jsonbuild_add(root, "alerts", json_object_new_array());
+    struct jsonbuild list = jsonbuild_array(root, "alerts");
     char title[MESSAGE_TITLE_MAX];
 
     for (int i = 0; i < m->state->alerts.count; i++) {
@@ -271,12 +271,12 @@ static void add_command_members(struct jsonbuild root, const struct alert_messag
     jsonbuild_text(root, "title", message_title(m, title));
     jsonbuild_text(root, "site", m->conf->name);
     jsonbuild_text(root, "dashboard", m->conf->dashboard);
-    jsonbuild_add(root, "test", json_object_new_boolean(m->tester != NULL));
+    jsonbuild_bool(root, "test", m->tester != NULL);
 }
 
 void message_json(const struct alert_message *m, struct buf *out)
 {
-    const struct jsonbuild root = {json_object_new_object(), out};
+    const struct jsonbuild root = jsonbuild_object(jsonbuild_append(out), NULL);
     struct buf text;
 
     buf_init(&text, MESSAGE_MAX);
@@ -286,12 +286,12 @@ void message_json(const struct alert_message *m, struct buf *out)
     jsonbuild_text(root, "text", text.data);
     buf_release(&text);
     add_command_members(root, m);
-    jsonbuild_finish(root);
+    buf_text(out, "\n");
 }
 
 static void add_channel(struct jsonbuild list, const char *name, const struct alert_channel *c)
 {
-    struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+    struct jsonbuild item = jsonbuild_object(list, NULL);
 
     jsonbuild_text(item, "name", name);
     add_time(item, "sent_at", c->sent_at);
@@ -301,7 +301,7 @@ static void add_channel(struct jsonbuild list, const char *name, const struct al
 
 static void add_snooze(struct jsonbuild list, const struct snooze *s)
 {
-    struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+    struct jsonbuild item = jsonbuild_object(list, NULL);
 
     jsonbuild_text(item, "code", s->code);
     jsonbuild_text(item, "subject", s->subject[0] != '\0' ? s->subject : NULL);
@@ -311,21 +311,21 @@ static void add_snooze(struct jsonbuild list, const struct snooze *s)
 
 void alert_state_json(const struct conf *conf, const struct alert_state *state, struct buf *out)
 {
-    const struct jsonbuild root = {json_object_new_object(), out};
-    struct jsonbuild channels = jsonbuild_add(root, "channels", json_object_new_array());
-    struct jsonbuild alerts = jsonbuild_add(root, "alerts", json_object_new_array());
-    struct jsonbuild snoozes = jsonbuild_add(root, "snoozes", json_object_new_array());
+    const struct jsonbuild root = jsonbuild_object(jsonbuild_append(out), NULL);
+    struct jsonbuild list = jsonbuild_array(root, "channels");
 
     for (int i = 0; i < conf->alerts.count; i++)
-        add_channel(channels, conf->alerts.channels[i].name, &state->channels[i]);
+        add_channel(list, conf->alerts.channels[i].name, &state->channels[i]);
+    list = jsonbuild_array(root, "alerts");
     for (int i = 0; i < state->alerts.count; i++) {
         if (alert_at(state, i)->event != ALERT_RESOLVED)
-            add_alert_object(alerts, alert_at(state, i));
+            add_alert_object(list, alert_at(state, i));
     }
+    list = jsonbuild_array(root, "snoozes");
     for (int i = 0; i < state->snoozes.count; i++)
-        add_snooze(snoozes, snooze_at(state, i));
+        add_snooze(list, snooze_at(state, i));
     add_time(root, "ran_at", state->ran_at);
-    jsonbuild_finish(root);
+    buf_text(out, "\n");
 }
 
 static bool needs_encoding(const char *text)

@@ -101,7 +101,7 @@ enum status records_load(const struct conf *conf, const char *file, const struct
 static void write_record(struct jsonbuild array, const struct record_field *field,
                          const char *record)
 {
-    struct jsonbuild item = jsonbuild_add(array, NULL, json_object_new_object());
+    struct jsonbuild item = jsonbuild_object(array, NULL);
     int64_t number;
 
     for (; field->name != NULL; field++) {
@@ -118,17 +118,18 @@ enum status records_save(const struct conf *conf, const char *file, const struct
                          char error[ALERT_ERROR_MAX])
 {
     struct buf text;
-    const struct jsonbuild root = {json_object_new_object(), &text};
+    struct jsonbuild root;
     enum status status = ST_OK;
 
     buf_init(&text, ALERT_FILE_MAX);
+    root = jsonbuild_object(jsonbuild_append(&text), NULL);
     for (const struct record_set *set = sets; set->name != NULL; set++) {
-        struct jsonbuild array = jsonbuild_add(root, set->name, json_object_new_array());
+        struct jsonbuild array = jsonbuild_array(root, set->name);
 
         for (size_t i = 0; i < (size_t)set->list->count; i++)
             write_record(array, set->fields, (const char *)set->list->of + i * set->size);
     }
-    jsonbuild_finish(root);
+    buf_text(&text, "\n");
     errno = text.starved ? ENOMEM : EFBIG;
     if (buf_failed(&text) || !alert_file_write(conf, file, &text))
         status = alert_file_error(conf, error);

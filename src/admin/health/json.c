@@ -4,12 +4,11 @@
 #include "admin/response_times.h"
 #include "admin/schema.h"
 #include "common/jsonbuild.h"
-
-#include <json-c/json_tokener.h>
+#include "common/jsonpath.h"
 
 static void add_finding(struct jsonbuild list, const struct finding *f, int64_t now)
 {
-    struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+    struct jsonbuild item = jsonbuild_object(list, NULL);
     int64_t since = f->since != 0 ? f->since : now;
     char time[TEXT_TIME_MAX], command[FINDING_LINE_MAX];
 
@@ -39,9 +38,11 @@ static void add_findings(struct jsonbuild list, const struct health *h, const ch
     }
 }
 
-static struct jsonbuild add_array(struct jsonbuild parent, const char *name)
+/* Adds JSON from the database, without its spaces. */
+static void add_compact(struct jsonbuild parent, const char *name, const char *json)
 {
-    return jsonbuild_add(parent, name, json_object_new_array());
+    jsonpath_compact(json, jsonbuild_begin(parent, name));
+    jsonbuild_end(parent);
 }
 
 static void add_figures(struct jsonbuild root, const struct health *h)
@@ -76,7 +77,7 @@ static void add_versions(struct jsonbuild root, const struct health *h)
 static void add_sinks(struct jsonbuild list, const struct health *h)
 {
     for (const struct sink_backlog *s = h->sinks; s < h->sinks + h->sink_count; s++) {
-        struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+        struct jsonbuild item = jsonbuild_object(list, NULL);
 
         jsonbuild_text(item, "name", s->name);
         jsonbuild_number(item, "waiting", s->waiting);
@@ -89,7 +90,7 @@ static void add_sinks(struct jsonbuild list, const struct health *h)
 static void add_endpoints(struct jsonbuild list, const struct db_rows *rows)
 {
     for (int row = 0; rows != NULL && row < db_rows_count(rows); row++)
-        jsonbuild_add(list, NULL, json_tokener_parse(db_value(rows, row, HEALTH_JSON)));
+        add_compact(list, NULL, db_value(rows, row, HEALTH_JSON));
 }
 
 /* Adds null unless the number is known. */
@@ -104,7 +105,7 @@ static void add_optional(struct jsonbuild item, const char *name, bool known, in
 static void add_buckets(struct jsonbuild list, const int64_t buckets[DURATION_BUCKETS])
 {
     for (int i = 0; i < DURATION_BUCKETS; i++) {
-        struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+        struct jsonbuild item = jsonbuild_object(list, NULL);
 
         add_optional(item, "up_to_ms", duration_bounds[i] != DURATION_UNBOUNDED,
                      duration_bounds[i]);
@@ -117,7 +118,7 @@ static void add_response_times(struct jsonbuild list, const struct health *h)
     struct response_times t;
 
     for (int n = 0; response_times_at(h, n, &t); n++) {
-        struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+        struct jsonbuild item = jsonbuild_object(list, NULL);
 
         jsonbuild_text(item, "endpoint", t.endpoint);
         jsonbuild_number(item, "responses", t.responses);
@@ -127,7 +128,7 @@ static void add_response_times(struct jsonbuild list, const struct health *h)
         jsonbuild_number(item, "p99_ms", t.p99_ms);
         jsonbuild_number(item, "max_ms", t.max_ms);
         add_optional(item, "provider_timeout_ms", t.timeout_ms > 0, t.timeout_ms);
-        add_buckets(add_array(item, "buckets"), t.buckets);
+        add_buckets(jsonbuild_array(item, "buckets"), t.buckets);
     }
 }
 
@@ -137,7 +138,7 @@ static void add_spools(struct jsonbuild list, const struct spool_health *spools)
     struct spool_state s;
 
     for (int n = 0; spool_health_at(spools, n, &s); n++) {
-        struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+        struct jsonbuild item = jsonbuild_object(list, NULL);
 
         jsonbuild_number(item, "files", s.usage.files);
         jsonbuild_number(item, "bytes", s.usage.bytes);
@@ -153,7 +154,7 @@ static void add_spools(struct jsonbuild list, const struct spool_health *spools)
 
 void health_json(const struct health *health, struct buf *out)
 {
-    const struct jsonbuild root = {json_object_new_object(), out};
+    const struct jsonbuild root = jsonbuild_object(jsonbuild_append(out), NULL);
 
     if (health->failure != ST_OK) {
         jsonbuild_text(root, "error", status_word(health->failure));
@@ -162,24 +163,24 @@ void health_json(const struct health *health, struct buf *out)
     } else {
         add_figures(root, health);
         add_versions(root, health);
-        add_sinks(add_array(root, "sinks"), health);
-        add_endpoints(add_array(root, "endpoints"), health->endpoints);
-        add_response_times(add_array(root, "response_times"), health);
-        jsonbuild_add(root, "open_to",
-                      json_tokener_parse(health->unexpected_roles == NULL
-                                             ? "[]"
-                                             : db_value(health->unexpected_roles, 0, OPEN_JSON)));
+        add_sinks(jsonbuild_array(root, "sinks"), health);
+        add_endpoints(jsonbuild_array(root, "endpoints"), health->endpoints);
+        add_response_times(jsonbuild_array(root, "response_times"), health);
+        add_compact(root, "open_to",
+                    health->unexpected_roles == NULL
+                        ? "[]"
+                        : db_value(health->unexpected_roles, 0, OPEN_JSON));
     }
-    add_spools(add_array(root, "spools"), &health->spools);
+    add_spools(jsonbuild_array(root, "spools"), &health->spools);
     jsonbuild_text(root, "status", severity_name(health->findings.verdict));
-    add_findings(add_array(root, "findings"), health, NULL);
-    jsonbuild_finish(root);
+    add_findings(jsonbuild_array(root, "findings"), health, NULL);
+    buf_text(out, "\n");
 }
 
 void health_findings_json(const struct health *health, const char *subject, struct buf *out)
 {
-    const struct jsonbuild root = {json_object_new_array(), out};
+    const struct jsonbuild root = jsonbuild_array(jsonbuild_append(out), NULL);
 
     add_findings(root, health, subject);
-    jsonbuild_finish(root);
+    buf_text(out, "\n");
 }

@@ -37,8 +37,7 @@ static void classify_order(struct health *h, struct finding *f, const struct db_
 /* Writes $sinks of paths_order, and returns whether it lists a sink. */
 static bool list_orders(struct health *h, struct buf *out)
 {
-    struct jsonbuild list = {json_object_new_array(), out};
-    bool any = false;
+    struct jsonbuild list = jsonbuild_array(jsonbuild_append(out), NULL);
 
     for (const struct conf_sink *s = h->conf->sinks; s < h->conf->sinks + h->conf->sink_count;
          s++) {
@@ -47,13 +46,11 @@ static bool list_orders(struct health *h, struct buf *out)
         if (s->wrong != NULL || s->forwarded == NULL || s->order == NULL ||
             strcmp(s->order, CONF_ORDER_ALL) == 0)
             continue;
-        one = jsonbuild_add(list, NULL, json_object_new_object());
+        one = jsonbuild_object(list, NULL);
         jsonbuild_text(one, "sink", s->name);
         jsonbuild_text(one, "place", s->order);
-        any = true;
     }
-    jsonbuild_finish(list);
-    return any;
+    return !jsonbuild_is_empty(list);
 }
 
 /* A monitoring role that was set up by hand may lack this privilege. */
@@ -115,15 +112,15 @@ static bool is_own(const struct use *use, const char *text)
 
 static void add_use(struct jsonbuild list, const struct use *use, const char *place)
 {
-    struct jsonbuild one = jsonbuild_add(list, NULL, json_object_new_object());
+    struct jsonbuild one = jsonbuild_object(list, NULL);
 
     jsonbuild_text(one, "section", use->endpoint->name);
     jsonbuild_text(one, "key", use->key);
     jsonbuild_text(one, "place", place);
     if (use->types != NULL)
         jsonbuild_text(one, "types", use->types);
-    jsonbuild_add(one, "by_index", json_object_new_boolean(use->by_index));
-    jsonbuild_add(one, "is_sole", json_object_new_boolean(use->is_sole));
+    jsonbuild_bool(one, "by_index", use->by_index);
+    jsonbuild_bool(one, "is_sole", use->is_sole);
 }
 
 static void add_rules(struct jsonbuild list, struct use use, const struct scheme_place *rules)
@@ -172,8 +169,7 @@ static void add_event_time(struct jsonbuild list, const struct conf_endpoint *e)
 /* Writes $argument of paths_endpoints, and returns whether it lists a path. */
 static bool list_paths(const struct health *h, struct buf *out)
 {
-    struct jsonbuild list = {json_object_new_array(), out};
-    bool any;
+    struct jsonbuild list = jsonbuild_array(jsonbuild_append(out), NULL);
 
     for (int i = 0; i < h->conf->count; i++) {
         const struct conf_endpoint *e = &h->conf->endpoints[i];
@@ -188,9 +184,7 @@ static bool list_paths(const struct health *h, struct buf *out)
         add_decoded(list, e);
         add_event_time(list, e);
     }
-    any = list.node == NULL || json_object_array_length(list.node) > 0;
-    jsonbuild_finish(list);
-    return any;
+    return !jsonbuild_is_empty(list);
 }
 
 static void classify_path(struct health *h, struct finding *f, const struct db_rows *rows, int row)

@@ -8,18 +8,17 @@
 /* Writes $sections: those of count endpoints that have no error. */
 static void list_sections(const struct conf_endpoint *e, int count, struct buf *out)
 {
-    struct jsonbuild list = {json_object_new_array(), out};
+    struct jsonbuild list = jsonbuild_array(jsonbuild_append(out), NULL);
 
     for (; count > 0; count--, e++) {
         struct jsonbuild section;
 
         if (e->wrong != NULL)
             continue;
-        section = jsonbuild_add(list, NULL, json_object_new_object());
+        section = jsonbuild_object(list, NULL);
         jsonbuild_text(section, "provider", e->policy.scheme->provider);
         jsonbuild_text(section, "name", e->name);
     }
-    jsonbuild_finish(list);
 }
 
 enum status recent_query(struct health *h, struct db *db, const char *query,

@@ -2,9 +2,11 @@
 #include "cli/health_report.h"
 #include "cli/sites.h"
 #include "common/jsonbuild.h"
+#include "common/jsonpath.h"
+#include "common/jsonscan.h"
+#include "common/jsontext.h"
 #include "common/text.h"
 
-#include <json-c/json_tokener.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -77,38 +79,44 @@ enum status sites_print_table(const struct site_list *list)
     return sites_worst(list);
 }
 
+/* Adds the object that the site's command printed, with further members. */
 static void add_site(struct jsonbuild sites, const struct site_entry *site, const char *failed)
 {
-    struct json_object *own = json_tokener_parse(site_stdout(site));
-    struct jsonbuild item;
+    const char *own = jsontext_begin(site_stdout(site));
+    struct buf json;
+    struct jsonbuild item = jsonbuild_reopen(&json);
 
-    if (!json_object_is_type(own, json_type_object)) {
-        json_object_put(own);
-        own = json_object_new_object();
-    }
-    item = jsonbuild_add(sites, NULL, own);
+    if (*own != '{' || jsonscan_check(own, strlen(own)) != ST_OK)
+        own = "{}";
+    buf_init(&json, INT32_MAX);
+    jsonpath_compact(own, &json);
+    if (site->result.status != ST_OK)
+        jsonpath_remove(&json, "error", false);
     jsonbuild_text(item, "site", site->name);
     jsonbuild_number(item, "exit_code", status_exit(site->result.status));
     if (site->result.status != ST_OK) {
         jsonbuild_text(item, "error", status_word(site->result.status));
         jsonbuild_text(item, "message", site_error(site));
     }
-    if (failed != NULL && !json_object_object_get_ex(item.node, "status", NULL))
+    if (failed != NULL && jsontext_member(own, "status") == NULL)
         jsonbuild_text(item, "status", failed);
+    if (buf_failed(&json))
+        buf_starve(sites.out);
+    jsonbuild_json(sites, NULL, json.data);
+    buf_release(&json);
 }
 
 enum status sites_print_json(const struct site_list *list, const char *status, const char *failed)
 {
     struct buf out;
-    const struct jsonbuild root = {json_object_new_object(), &out};
+    const struct jsonbuild root = jsonbuild_new_object(&out);
     struct jsonbuild sites;
 
-    buf_init(&out, INT32_MAX);
     if (status != NULL)
         jsonbuild_text(root, "status", status);
-    sites = jsonbuild_add(root, "sites", json_object_new_array());
+    sites = jsonbuild_array(root, "sites");
     for (int i = 0; i < list->count; i++)
         add_site(sites, list->of[i], failed);
-    jsonbuild_finish(root);
+    buf_text(&out, "\n");
     return health_report_write(&out, sites_worst(list));
 }

@@ -1,27 +1,26 @@
 #include "doctor.h"
 
 #include "cli/cmd.h"
+#include "cli/print.h"
 #include "common/audience.h"
+#include "common/jsonbuild.h"
 #include "common/text.h"
 
-#include <json-c/json_object.h>
 #include <stdarg.h>
 #include <stdio.h>
 
 enum { TEXT_MAX = 1400 + FINDING_DETAIL_MAX };
 
-static void print_json(const struct doctor *d, const char *word, const char *check,
-                       const char *text)
+static void print_result_json(const struct doctor *d, const char *word, const char *check,
+                              const char *text)
 {
-    struct json_object *row = json_object_new_object();
+    struct buf json;
+    struct jsonbuild row = jsonbuild_new_object(&json);
 
-    json_object_object_add(row, "check", json_object_new_string(check));
-    json_object_object_add(row, "result", json_object_new_string(word));
-    json_object_object_add(row, "says", json_object_new_string(text));
-    printf("%s\n%s", d->lines > 0 ? "," : "[",
-           json_object_to_json_string_ext(row,
-                                          JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE));
-    json_object_put(row);
+    jsonbuild_text(row, "check", check);
+    jsonbuild_text(row, "result", word);
+    jsonbuild_text(row, "says", text);
+    print_json_element(&json, d->lines == 0);
 }
 
 void doctor_report(struct doctor *d, enum doctor_result result, const char *check,
@@ -37,7 +36,7 @@ void doctor_report(struct doctor *d, enum doctor_result result, const char *chec
     va_end(args);
     text_clean(clean, sizeof(clean), text, TEXT_MAX, 0);
     if (d->json)
-        print_json(d, words[result], check, clean);
+        print_result_json(d, words[result], check, clean);
     else
         printf("%-7s %-14s %s\n", marks[result], check, clean);
     fflush(stdout);
@@ -88,5 +87,5 @@ void doctor_findings(struct doctor *d)
 void doctor_end(const struct doctor *d)
 {
     if (d->json)
-        puts("\n]");
+        print_json_end(d->lines);
 }

@@ -1,5 +1,7 @@
 #include "cli/cmd.h"
+#include "cli/print.h"
 #include "common/clock.h"
+#include "common/jsonbuild.h"
 #include "conf/known_secrets.h"
 #include "probe.h"
 #include "provider/id_rules.h"
@@ -7,7 +9,6 @@
 #include "signer.h"
 
 #include <inttypes.h>
-#include <json-c/json_object.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -201,19 +202,18 @@ static bool run_test(struct trial *t, const struct test *test)
            (test->outcome == NULL || has_outcome(t, test->outcome));
 }
 
-static void print_json(const struct test *test, bool passed, const char *got, int64_t ms, bool more)
+static void print_result_json(const struct test *test, bool passed, const char *got, int64_t ms,
+                              bool more)
 {
-    struct json_object *row = json_object_new_object();
+    struct buf json;
+    struct jsonbuild row = jsonbuild_new_object(&json);
     const char *name = test->json_name != NULL ? test->json_name : test->what;
 
-    json_object_object_add(row, "test", json_object_new_string(name));
-    json_object_object_add(row, "passed", json_object_new_boolean(passed));
-    json_object_object_add(row, "got", json_object_new_string(got));
-    json_object_object_add(row, "ms", json_object_new_int64(ms));
-    printf("%s\n%s", more ? "," : "[",
-           json_object_to_json_string_ext(row,
-                                          JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE));
-    json_object_put(row);
+    jsonbuild_text(row, "test", name);
+    jsonbuild_bool(row, "passed", passed);
+    jsonbuild_text(row, "got", got);
+    jsonbuild_number(row, "ms", ms);
+    print_json_element(&json, !more);
 }
 
 /* Explains a response from the web server itself, unless the last explanation was the same. */
@@ -240,7 +240,7 @@ static enum status run_tests(struct trial *t, bool json)
             return cmd_fail(ST_REFUSED, "%s: %s", t->url, t->got);
         failed += !passed;
         if (json)
-            print_json(&tests[i], passed, t->got, clock_ms() - began, count > 0);
+            print_result_json(&tests[i], passed, t->got, clock_ms() - began, count > 0);
         else
             printf("%-7s %-27s %5" PRId64 " ms  %s\n", passed ? "ok" : "FAILED", tests[i].what,
                    clock_ms() - began, t->got);
@@ -249,7 +249,7 @@ static enum status run_tests(struct trial *t, bool json)
         count++;
     }
     if (json)
-        puts("\n]");
+        print_json_end(count);
     if (failed > 0)
         return cmd_fail(ST_REFUSED, "%d of %d tests failed", failed, count);
     return ST_OK;

@@ -33,7 +33,7 @@ void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up)
 
 static struct jsonbuild add_tier(struct jsonbuild tiers, enum tier tier, int most)
 {
-    const struct jsonbuild options = jsonbuild_add(tiers, NULL, json_object_new_object());
+    const struct jsonbuild options = jsonbuild_object(tiers, NULL);
 
     jsonbuild_text(options, "states", tier == TIER_RETRIES ? "{sending,retrying}" : "{pending}");
     jsonbuild_number(options, "most", most);
@@ -44,18 +44,17 @@ static void add_cursor(struct jsonbuild options, const struct sink_cursor *curso
 {
     jsonbuild_number(options, "due_us", cursor->due_us - (cursor->caught_up ? OVERLAP_US : 0));
     jsonbuild_number(options, "after_id", cursor->message_id);
-    jsonbuild_add(options, "caught_up", json_object_new_boolean(cursor->caught_up));
+    jsonbuild_bool(options, "caught_up", cursor->caught_up);
 }
 
 static void add_claim(struct jsonbuild root, const char *sink, const struct sink_claim *claim)
 {
     const struct sink_demand *demand = &claim->demand;
-    const struct jsonbuild options = jsonbuild_add(root, sink, json_object_new_object());
-    const struct jsonbuild tiers = jsonbuild_add(options, "tiers", json_object_new_array());
+    const struct jsonbuild options = jsonbuild_object(root, sink);
+    const struct jsonbuild tiers = jsonbuild_array(options, "tiers");
 
-    jsonbuild_number(options, "most", demand->most);
     if (demand->newest)
-        jsonbuild_add(add_tier(tiers, TIER_UNTRIED, 1), "newest", json_object_new_boolean(true));
+        jsonbuild_bool(add_tier(tiers, TIER_UNTRIED, 1), "newest", true);
     for (int i = 0; i < TIERS; i++) {
         enum tier tier = demand->order[i];
         const struct jsonbuild tier_options = add_tier(tiers, tier, demand->of_tier[tier]);
@@ -63,14 +62,15 @@ static void add_claim(struct jsonbuild root, const char *sink, const struct sink
         if (claim->cursors[tier].partial)
             add_cursor(tier_options, &claim->cursors[tier]);
     }
+    jsonbuild_number(options, "most", demand->most);
 }
 
 static void add_lost(struct jsonbuild list, const struct db_rows *rows, int row)
 {
-    const struct jsonbuild lost = jsonbuild_add(list, NULL, json_object_new_object());
+    const struct jsonbuild lost = jsonbuild_object(list, NULL);
 
     jsonbuild_number(lost, "id", db_number(rows, row, CLAIM_ROW));
-    jsonbuild_add(lost, "name", json_object_new_string(db_value(rows, row, CLAIM_SINK)));
+    jsonbuild_text(lost, "name", db_value(rows, row, CLAIM_SINK));
     jsonbuild_number(lost, "token", db_number(rows, row, CLAIM_LOST_TOKEN));
     jsonbuild_number(lost, "number", db_number(rows, row, CLAIM_NUMBER) - 1);
     jsonbuild_number(lost, "due_us", db_number(rows, row, CLAIM_DUE_US));
@@ -81,17 +81,15 @@ static void record_lost(struct db *db, const struct outbox_policy *policy, const
                         const struct db_rows *rows)
 {
     struct buf json;
-    const struct jsonbuild list = {json_object_new_array(), &json};
+    const struct jsonbuild list = jsonbuild_new_array(&json);
     bool any = false;
 
-    buf_init(&json, INT32_MAX);
     for (int row = 0; row < db_rows_count(rows); row++) {
         if (db_value(rows, row, CLAIM_LOST_TOKEN) != NULL) {
             add_lost(list, rows, row);
             any = true;
         }
     }
-    jsonbuild_finish(list);
     if (any && !buf_failed(&json))
         lost_attempts_record(db,
                              SQL(sink_queue_lost, .attempts = JSON(json.data),
@@ -106,15 +104,13 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct sink_claim *claims, struct db_rows **rows)
 {
     struct buf json;
-    const struct jsonbuild root = {json_object_new_object(), &json};
+    const struct jsonbuild root = jsonbuild_new_object(&json);
     enum status status;
 
-    buf_init(&json, INT32_MAX);
     for (int i = 0; i < conf->sink_count; i++) {
         if (claims[i].demand.most > 0)
             add_claim(root, conf->sinks[i].name, &claims[i]);
     }
-    jsonbuild_finish(root);
     status = buf_failed(&json) ? ST_NOMEM
                                : sink_queue_query(db,
                                                   SQL(sink_queue_claim, .sinks = JSON(json.data),

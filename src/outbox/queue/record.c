@@ -23,7 +23,7 @@ enum {
 static void add_flag(struct jsonbuild out, const char *name, bool value)
 {
     if (value)
-        jsonbuild_add(out, name, json_object_new_boolean(true));
+        jsonbuild_bool(out, name, true);
 }
 
 static void add_error(struct jsonbuild out, const struct attempt *a)
@@ -43,7 +43,7 @@ static void add_unfinished(struct jsonbuild out, const struct attempt *a, const 
                            double wait)
 {
     jsonbuild_text(out, "outcome", outcome);
-    jsonbuild_add(out, "wait", json_object_new_double(wait));
+    jsonbuild_real(out, "wait", wait);
     add_flag(out, "seen", attempt_seen(a));
 }
 
@@ -55,7 +55,7 @@ static void add_delivered(struct jsonbuild out, const struct attempt *a)
     jsonbuild_text(out, "outcome", "delivered");
     if (!a->forward)
         return;
-    result = jsonbuild_add(out, "result", json_object_new_object());
+    result = jsonbuild_object(out, "result");
     jsonbuild_text(result, "error", attempt_error(a));
     add_flag(result, "echoed", a->result.echo == ECHO_KEY);
     if (a->sent)
@@ -95,7 +95,7 @@ static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_a
 static void add_attempt(struct jsonbuild root, const struct attempt *a,
                         const struct outbox_policy *policy)
 {
-    const struct jsonbuild out = jsonbuild_add(root, NULL, json_object_new_object());
+    const struct jsonbuild out = jsonbuild_object(root, NULL);
 
     jsonbuild_text(out, "token", a->message.token);
     jsonbuild_number(out, "id", a->row);
@@ -124,17 +124,15 @@ static const char *statement_for(const struct attempt *a)
 static bool write_results(struct buf *json, const char *sql, const struct outbox_policy *policy,
                           const struct attempt *list, const struct attempt *only)
 {
-    const struct jsonbuild root = {json_object_new_array(), json};
+    const struct jsonbuild root = jsonbuild_new_array(json);
     bool any = false;
 
-    buf_init(json, INT32_MAX);
     for (const struct attempt *a = list; a != NULL; a = a->next) {
         if (is_in_batch(a, only) && statement_for(a) == sql) {
             add_attempt(root, a, policy);
             any = true;
         }
     }
-    jsonbuild_finish(root);
     return any;
 }
 

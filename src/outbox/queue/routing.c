@@ -59,27 +59,25 @@ static bool any_takes(const struct conf *conf, const struct db_rows *kinds, int 
 static void add_kind(struct jsonbuild root, const struct conf *conf, const struct db_rows *kinds,
                      int row)
 {
-    const struct jsonbuild kind = jsonbuild_add(root, NULL, json_object_new_object());
-    const struct jsonbuild sinks = jsonbuild_add(kind, "sinks", json_object_new_array());
+    const struct jsonbuild kind = jsonbuild_object(root, NULL);
+    const struct jsonbuild sinks = jsonbuild_array(kind, "sinks");
 
-    jsonbuild_text(kind, "ids", db_value(kinds, row, IDS));
     for (int i = 0; i < conf->sink_count; i++) {
         if (takes(&conf->sinks[i], kinds, row))
             jsonbuild_text(sinks, NULL, conf->sinks[i].name);
     }
+    jsonbuild_text(kind, "ids", db_value(kinds, row, IDS));
 }
 
 static enum status route_kinds(struct db *db, const struct conf *conf, const char *forwards,
                                const struct db_rows *kinds, int *count)
 {
     struct buf json;
-    const struct jsonbuild root = {json_object_new_array(), &json};
+    const struct jsonbuild root = jsonbuild_new_array(&json);
     enum status status = ST_NOMEM;
 
-    buf_init(&json, INT32_MAX);
     for (int row = 0; row < db_rows_count(kinds); row++)
         add_kind(root, conf, kinds, row);
-    jsonbuild_finish(root);
     if (!buf_failed(&json))
         status = sink_queue_count(db,
                                   SQL(routing_enqueue, .kinds = JSON(json.data),

@@ -118,15 +118,13 @@ enum status sink_state_fail(struct db *db, const char *name, int route, const ch
 enum status sink_state_store_routes(struct db *db, const struct conf *conf)
 {
     struct buf json;
-    const struct jsonbuild routes = {json_object_new_object(), &json};
+    const struct jsonbuild routes = jsonbuild_new_object(&json);
     enum status status = ST_NOMEM;
 
-    buf_init(&json, INT32_MAX);
     for (int i = 0; i < conf->sink_count; i++) {
         if (conf_sink_is_usable(&conf->sinks[i]))
             jsonbuild_number(routes, conf->sinks[i].name, conf->sinks[i].route);
     }
-    jsonbuild_finish(routes);
     if (!buf_failed(&json))
         status = sink_queue_query(db,
                                   SQL(route_store, .routes = JSON(json.data),

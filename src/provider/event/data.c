@@ -1,7 +1,7 @@
 #include "provider/data.h"
 
 #include "common/encode.h"
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "common/jsontext.h"
 #include "common/transcode.h"
 #include "form_body.h"

@@ -1,7 +1,7 @@
 #include "provider/redelivery.h"
 
+#include "common/jsonbuild.h"
 #include "common/jsonpath.h"
-#include "common/jsonquote.h"
 #include "place.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "provider/request_context.h"
 
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "place.h"
 #include "provider/form.h"
 #include "sensitive.h"

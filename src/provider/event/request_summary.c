@@ -1,6 +1,6 @@
 #include "provider/request_summary.h"
 
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "common/text.h"
 #include "place.h"
 #include "sensitive.h"

@@ -1,7 +1,7 @@
 /* Makes a token with the claims that an endpoint requires, for test events and forwards. */
 #include "jwt_scheme.h"
 
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "common/text.h"
 
 #include <ctype.h>

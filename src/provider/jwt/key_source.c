@@ -1,7 +1,7 @@
 #include "key_source.h"
 
+#include "common/jsonbuild.h"
 #include "common/jsonpath.h"
-#include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/log.h"

@@ -1,6 +1,6 @@
 #include "cloudevents.h"
 
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "provider/data.h"

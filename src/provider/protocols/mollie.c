@@ -3,7 +3,7 @@
  * the endpoint's URL must not be able to supply a payment's state. */
 #include "provider/protocol.h"
 
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "common/jsonscan.h"
 #include "http/web.h"
 #include "provider/event/place.h"

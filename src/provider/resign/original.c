@@ -1,6 +1,6 @@
 #include "provider/original.h"
 
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "common/jsontext.h"
 #include "common/text.h"
 #include "header_name.h"

@@ -1,7 +1,6 @@
 #include "provider/resign.h"
 
 #include "common/clock.h"
-#include "common/jsonbuild.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "header_name.h"
@@ -24,9 +23,9 @@
 enum { VALUE_MAX = 16384 };
 
 struct head {
-    struct jsonbuild headers; /* by their names in lower case */
-    struct buf query;         /* empty, or "?" and the whole query that the receiver sees */
-    size_t given;             /* bytes of query that come from the target URL */
+    struct json_object *headers; /* by their names in lower case */
+    struct buf query;            /* empty, or "?" and the whole query that the receiver sees */
+    size_t given;                /* bytes of query that come from the target URL */
     const struct scheme *signatures[RENEWAL_MAX + 1];
     const struct resign_target *target;
     struct signed_request *out;
@@ -54,7 +53,7 @@ static const char *head_get(const struct head *h, const char *name)
 {
     char folded[SCHEME_PLACE_MAX];
 
-    return text_at(h->headers.node, header_name_fold(name, folded));
+    return text_at(h->headers, header_name_fold(name, folded));
 }
 
 /* Sets a header, or removes it if value is NULL. A name keeps the position at which it was first
@@ -62,9 +61,16 @@ static const char *head_get(const struct head *h, const char *name)
 static void head_set(struct head *h, const char *name, const char *value)
 {
     char folded[SCHEME_PLACE_MAX];
+    struct json_object *text;
 
-    if (name != NULL)
-        jsonbuild_text(h->headers, header_name_fold(name, folded), value);
+    if (name == NULL)
+        return;
+    text = value != NULL ? json_object_new_string(value) : NULL;
+    if (h->headers == NULL || (value != NULL && text == NULL) ||
+        json_object_object_add(h->headers, header_name_fold(name, folded), text) != 0) {
+        json_object_put(text);
+        buf_starve(&h->out->headers);
+    }
 }
 
 /* Adds each "Name: value" line whose header is not set yet. Modifies lines. */
@@ -228,8 +234,7 @@ static void head_begin(struct head *h, const struct scheme_policy *policy,
     struct json_object *original = field_get(context, "original");
     const struct http_request request = head_request(h);
 
-    *h = (struct head){
-        .headers = {json_object_new_object(), &out->headers}, .target = target, .out = out};
+    *h = (struct head){.headers = json_object_new_object(), .target = target, .out = out};
     buf_init_secret(&h->query, out->query.cap);
     reserve_names(h, text_at(original, "names"));
     each_text(h, field_get(context, "headers"), head_set);
@@ -263,10 +268,10 @@ static enum status head_finish(struct head *h)
 {
     enum status status = buf_status(&h->query, ST_TOO_LARGE);
 
-    each_text(h, h->headers.node, write_header);
+    each_text(h, h->headers, write_header);
     if (h->query.len > h->given)
         buf_text(&h->out->query, h->query.data + h->given + 1);
-    json_object_put(h->headers.node);
+    json_object_put(h->headers);
     buf_wipe(&h->query);
     if (status == ST_OK)
         status = buf_status(&h->out->query, ST_TOO_LARGE);

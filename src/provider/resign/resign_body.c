@@ -1,6 +1,6 @@
 #include "resign_body.h"
 
-#include "common/jsonquote.h"
+#include "common/jsonbuild.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "provider/elements.h"
