@@ -164,7 +164,7 @@ struct conf_sink {
      * reveal a token in them. 0 if secrets were not read, or after an error. */
     int route;
     int timeout_ms;
-    int concurrency;        /* limit on concurrent attempts in one process */
+    int concurrency;        /* limit on attempts in one process; see conf_sink_takes_turns */
     bool concurrency_given; /* false: concurrency is the default */
     struct conf_rate rate;  /* limit on attempts, across all dispatchers */
     const char *written_ca_file;
@@ -334,6 +334,8 @@ bool conf_can_route(const struct conf *conf) MUST_CHECK;
 bool conf_sink_is_usable(const struct conf_sink *sink) MUST_CHECK;
 /* Returns whether a configuration, which may be NULL, has such a sink. */
 bool conf_can_dispatch(const struct conf *conf) MUST_CHECK;
+/* Returns whether the sink's section says concurrency = 1, which holds across all processes. */
+bool conf_sink_takes_turns(const struct conf_sink *sink) MUST_CHECK;
 
 /* Whose secrets a running program uses. */
 enum { CONF_USES_ENDPOINTS = 1, CONF_USES_SINKS = 2 };

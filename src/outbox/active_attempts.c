@@ -168,6 +168,24 @@ static bool end_claim(struct sink_claim *claim, const int got[TIERS], int64_t be
     return left > 0;
 }
 
+/* Tells a sink's scheduler and cursors what its claim got. Returns whether it is left without work.
+ */
+static bool note_claim(struct sink_scheduler *scheduler, struct sink_claim *claim,
+                       const int got[TIERS], int64_t began)
+{
+    int count = got[TIER_UNTRIED] + got[TIER_RETRIES];
+    bool exhausted;
+
+    if (claim->awaits_turn && count == 0) {
+        sink_claim_rewind(claim);
+        sink_scheduler_await_turn(scheduler);
+        return false;
+    }
+    exhausted = end_claim(claim, got, began);
+    sink_scheduler_claimed(scheduler, &claim->demand, exhausted);
+    return exhausted && scheduler->slots_used + count == 0;
+}
+
 /* Claims what the sinks want. *starved as in active_attempts_claim. */
 static enum status claim_demands(struct active_attempts *active, struct attempt **list,
                                  bool *starved)
@@ -187,14 +205,8 @@ static enum status claim_demands(struct active_attempts *active, struct attempt 
         status = read_claim(active, rows, began + active->policy->lease_seconds * INT64_C(1000),
                             got, list);
     db_rows_free(rows);
-    for (int i = 0; status == ST_OK && i < active->conf->sink_count; i++) {
-        struct sink_scheduler *scheduler = &active->schedulers[i];
-        bool exhausted = end_claim(&active->claims[i], got[i], began);
-
-        sink_scheduler_claimed(scheduler, &active->claims[i].demand, exhausted);
-        if (exhausted && scheduler->slots_used + got[i][TIER_UNTRIED] + got[i][TIER_RETRIES] == 0)
-            *starved = true;
-    }
+    for (int i = 0; status == ST_OK && i < active->conf->sink_count; i++)
+        *starved |= note_claim(&active->schedulers[i], &active->claims[i], got[i], began);
     return status;
 }
 

@@ -21,6 +21,7 @@ enum {
     ROUTING_SHARE = 10, /* while all sinks have work, routing takes a tenth of the time */
     RECORD_RETRY_MS = 20,
     WAKE_MS = 4, /* while attempts are running, the least time between two wake-ups that count */
+    TURN_PATIENCE_MS = 60000, /* see awaits_turn */
 };
 
 /* 100 attempts take about three days. */
@@ -45,6 +46,7 @@ struct dispatcher {
     bool more_to_route;
     int64_t next_route, next_wake; /* clock_ms */
     int64_t earliest_route;        /* after a wake-up */
+    int64_t began;                 /* clock_ms */
 };
 
 /* Returns the status. If it says that the role lacks privileges, asks for them, once. */
@@ -87,14 +89,23 @@ static bool any_sink_polls(const struct dispatcher *d)
     return false;
 }
 
-/* Returns whether due messages are waiting only for a pause that is worth waiting out. */
+/* The process that has a sink's turn may end before the queue is empty, so a drain waits for the
+ * turn until its own time is up. Without a time limit, it waits only during its first minute, or
+ * the runs of a cron job would pile up behind a long backlog. */
+static bool awaits_turn(const struct dispatcher *d, const struct queue *q, int sink)
+{
+    return d->active.schedulers[sink].turn_poll != 0 &&
+           (!q->drain || q->until_ms != INT64_MAX || clock_ms() < d->began + TURN_PATIENCE_MS);
+}
+
+/* Returns whether due messages are waiting only for a turn or a pause that is worth waiting for. */
 static bool any_sink_resumes(const struct dispatcher *d, const struct queue *q)
 {
     int64_t by = q->drain ? clock_ms() + d->active.policy->patience_ms : INT64_MAX;
 
     for (int i = 0; i < d->active.conf->sink_count; i++) {
-        if (sink_scheduler_resumes_by(&d->active.schedulers[i],
-                                      by < q->until_ms ? by : q->until_ms))
+        if (awaits_turn(d, q, i) || sink_scheduler_resumes_by(&d->active.schedulers[i],
+                                                              by < q->until_ms ? by : q->until_ms))
             return true;
     }
     return false;
@@ -138,7 +149,7 @@ static void rewind_cursors(struct dispatcher *d)
 {
     d->routing = (struct routing_cursor){0};
     for (int i = 0; i < d->active.conf->sink_count; i++)
-        d->active.claims[i] = (struct sink_claim){0};
+        sink_claim_rewind(&d->active.claims[i]);
 }
 
 static enum status dispatch_look(const struct queue *q, struct queue_outlook *outlook)
@@ -342,6 +353,7 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
     if (d == NULL)
         return NULL;
     d->active = (struct active_attempts){.conf = conf, .policy = policy, .pool = pool, .db = db};
+    d->began = clock_ms();
     d->routes = conf_routes_messages(conf) && conf_can_route(conf);
     d->places = d->routes;
     for (int i = 0; i < conf->sink_count; i++) {

@@ -5,6 +5,8 @@
 #include "postgres/lost_attempts.h"
 #include "sink_queue.h"
 
+#include <string.h>
+
 /* A claim that has caught up starts this much before its cursor, because a delivery becomes visible
  * only some time after it is due: when its transaction commits. */
 #define OVERLAP_US 1000000
@@ -31,6 +33,11 @@ void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up)
     c->caught_up = caught_up;
 }
 
+void sink_claim_rewind(struct sink_claim *claim)
+{
+    memset(claim->cursors, 0, sizeof(claim->cursors));
+}
+
 static struct jsonbuild add_tier(struct jsonbuild tiers, enum tier tier, int most)
 {
     const struct jsonbuild options = jsonbuild_object(tiers, NULL);
@@ -47,12 +54,17 @@ static void add_cursor(struct jsonbuild options, const struct sink_cursor *curso
     jsonbuild_bool(options, "caught_up", cursor->caught_up);
 }
 
-static void add_claim(struct jsonbuild root, const char *sink, const struct sink_claim *claim)
+static void add_claim(struct jsonbuild root, const struct conf_sink *sink,
+                      const struct sink_claim *claim)
 {
     const struct sink_demand *demand = &claim->demand;
-    const struct jsonbuild options = jsonbuild_object(root, sink);
-    const struct jsonbuild tiers = jsonbuild_array(options, "tiers");
+    const struct jsonbuild options = jsonbuild_object(root, sink->name);
+    struct jsonbuild tiers;
 
+    jsonbuild_number(options, "most", demand->most);
+    if (conf_sink_takes_turns(sink))
+        jsonbuild_bool(options, "takes_turns", true);
+    tiers = jsonbuild_array(options, "tiers");
     if (demand->newest)
         jsonbuild_bool(add_tier(tiers, TIER_UNTRIED, 1), "newest", true);
     for (int i = 0; i < TIERS; i++) {
@@ -99,9 +111,51 @@ static void record_lost(struct db *db, const struct outbox_policy *policy, const
     buf_release(&json);
 }
 
+static void note_awaited_turns(const struct conf *conf, struct sink_claim *claims,
+                               const struct db_rows *awaited)
+{
+    enum { SINK };
+
+    for (int i = 0; i < conf->sink_count; i++) {
+        claims[i].awaits_turn = false;
+        for (int row = 0; awaited != NULL && row < db_rows_count(awaited); row++)
+            claims[i].awaits_turn |= strcmp(db_value(awaited, row, SINK), conf->sinks[i].name) == 0;
+    }
+}
+
+/* Runs the claim's transaction. It includes the statements for turns only if a sink needs them. */
+static enum status run_claim(struct db *db, const struct outbox_policy *policy,
+                             const struct conf *conf, const char *sinks, const char *forwards,
+                             struct sink_claim *claims, struct db_rows **rows)
+{
+    enum { LOCK, AWAITED, CLAIM, STATEMENTS };
+    const struct db_statement statements[STATEMENTS] = {
+        [LOCK] = {sink_queue_lock_turns_sql, NULL},
+        [AWAITED] = {SQL(sink_queue_awaited_turns, .sinks = JSON(sinks),
+                         .forwards = JSON(forwards))},
+        [CLAIM] = {SQL(sink_queue_claim, .sinks = JSON(sinks), .forwards = JSON(forwards),
+                       .lease_seconds = INT(policy->lease_seconds),
+                       .max_attempts = INT(policy->max_attempts))}};
+    struct db_rows *results[STATEMENTS] = {NULL};
+    int first = CLAIM;
+    enum status status;
+
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (claims[i].demand.most > 0 && conf_sink_takes_turns(&conf->sinks[i]))
+            first = LOCK;
+    }
+    status =
+        db_batch(db, &sink_queue_limits, statements + first, STATEMENTS - first, results + first);
+    note_awaited_turns(conf, claims, results[AWAITED]);
+    db_rows_free(results[LOCK]);
+    db_rows_free(results[AWAITED]);
+    *rows = results[CLAIM];
+    return status;
+}
+
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const char *forwards,
-                             const struct sink_claim *claims, struct db_rows **rows)
+                             struct sink_claim *claims, struct db_rows **rows)
 {
     struct buf json;
     const struct jsonbuild root = jsonbuild_new_object(&json);
@@ -109,15 +163,10 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
 
     for (int i = 0; i < conf->sink_count; i++) {
         if (claims[i].demand.most > 0)
-            add_claim(root, conf->sinks[i].name, &claims[i]);
+            add_claim(root, &conf->sinks[i], &claims[i]);
     }
     status = buf_failed(&json) ? ST_NOMEM
-                               : sink_queue_query(db,
-                                                  SQL(sink_queue_claim, .sinks = JSON(json.data),
-                                                      .forwards = JSON(forwards),
-                                                      .lease_seconds = INT(policy->lease_seconds),
-                                                      .max_attempts = INT(policy->max_attempts)),
-                                                  rows);
+                               : run_claim(db, policy, conf, json.data, forwards, claims, rows);
     if (status == ST_OK)
         record_lost(db, policy, conf, *rows);
     buf_release(&json);

@@ -28,12 +28,17 @@ void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up);
 struct sink_claim {
     struct sink_demand demand;
     struct sink_cursor cursors[TIERS]; /* not moved if demand.newest is set */
+    bool awaits_turn; /* set by the claim: deliveries are due, but another attempt has the turn */
 };
 
-/* Claims what claims[i] asks for, for each sink of conf that is not held. forwards: JSON, with a
- * member for each sink that names the endpoint which forwards to it, or is "". */
+/* Makes the next claim read the sink's queue from its beginning. */
+void sink_claim_rewind(struct sink_claim *claim);
+
+/* Claims what claims[i] asks for, for each sink of conf that is not held. A sink that takes
+ * turns (conf_sink_takes_turns) gets nothing while any process has a lease for it. forwards: JSON,
+ * with a member for each sink that names the endpoint which forwards to it, or is "". */
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const char *forwards,
-                             const struct sink_claim *claims, struct db_rows **rows) MUST_CHECK;
+                             struct sink_claim *claims, struct db_rows **rows) MUST_CHECK;
 
 #endif

@@ -54,20 +54,47 @@ SELECT of_tenant.*
         ORDER BY available_at, message_id LIMIT tier.most FOR NO KEY UPDATE OF q SKIP LOCKED) AS of_tenant
  LIMIT tier.most
 
--- name: sink_queue_claim
--- Leases due deliveries. One whose lease has expired is due again.
---   $sinks     {sink: {most, tiers: [{states, most, newest, and the members of its struct sink_cursor}]}}
---              A tier has the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
---   $forwards  {sink: the endpoint that forwards to it, or ""}
--- Returns the CLAIM_ columns of attempt.h.
-WITH held AS (
+-- part: claim_wanted
+-- Follows WITH. Defines "wanted": the $sinks that are not held, and whose forwarding endpoint is not paused.
+held AS (
   -- include: sink_queue_held
 ), wanted AS (
-  -- A sink gets nothing while it is held, or while the endpoint that forwards to it is paused.
   SELECT * FROM jsonb_each($sinks) AS given (name, options)
    WHERE name NOT IN (TABLE held)
      AND name NOT IN (SELECT key FROM jsonb_each_text($forwards) JOIN hookonce_pauses ON endpoint = value)
-), due AS (
+)
+
+-- part: claim_turn_is_taken
+-- The sink "wanted" gets one attempt at a time, and some process has the turn. The turn is no more than an unexpired
+-- lease, so it ends with the attempt's result, or by itself if the process has died.
+(SELECT true FROM hookonce_queue
+  WHERE options ? 'takes_turns' AND state IN ('pending', 'sending', 'retrying') AND (sink, state) = (wanted.name, 'sending')
+    AND available_at > now() LIMIT 1) IS NOT NULL
+
+-- name: sink_queue_lock_turns
+-- Precedes the next two statements in their transaction if a sink takes turns. It is a statement of its own, so that they
+-- see the lease of the lock's previous holder.
+SELECT pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 47)
+
+-- name: sink_queue_awaited_turns
+-- Returns the sinks whose due deliveries wait for the turn. The parameters are those of sink_queue_claim.
+WITH
+-- include: claim_wanted
+SELECT name FROM wanted
+ WHERE CASE WHEN
+         -- include: claim_turn_is_taken
+       THEN (SELECT true FROM hookonce_queue
+              WHERE state IN ('pending', 'sending', 'retrying') AND sink = name AND available_at <= now() LIMIT 1) END
+
+-- name: sink_queue_claim
+-- Leases due deliveries. One whose lease has expired is due again.
+--   $sinks     {sink: {most, takes_turns, tiers: [{states, most, newest, and the members of its struct sink_cursor}]}}
+--              A tier has the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
+--   $forwards  {sink: the endpoint that forwards to it, or ""}
+-- Returns the CLAIM_ columns of attempt.h.
+WITH
+-- include: claim_wanted
+, due AS (
   SELECT of_sink.* FROM wanted, LATERAL (
     SELECT of_tier.*
       FROM jsonb_to_recordset(options -> 'tiers')
@@ -75,6 +102,8 @@ WITH held AS (
              -- include: claim_tier
            ) AS of_tier
      LIMIT (options ->> 'most')::integer) AS of_sink
+   WHERE NOT
+     -- include: claim_turn_is_taken
 ), leased AS (
   -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
   UPDATE hookonce_queue

@@ -174,10 +174,12 @@ static bool is_saturated(const struct sink_scheduler *scheduler, int64_t now)
            now - scheduler->slots[scheduler->slots_used - 1]->since > FAST_MS;
 }
 
-/* With a rate, nothing is claimed in advance, because it would be sent in a burst. */
+/* With a rate, nothing is claimed in advance, because it would be sent in a burst. Nor is it for a
+ * sink that takes turns, whose single lease is the turn. */
 static bool claims_in_advance(const struct sink_scheduler *scheduler, int64_t now)
 {
-    return scheduler->fast && scheduler->sink->rate.count == 0 && !is_saturated(scheduler, now);
+    return scheduler->fast && scheduler->sink->rate.count == 0 &&
+           !conf_sink_takes_turns(scheduler->sink) && !is_saturated(scheduler, now);
 }
 
 /* A fast sink claims again while half a batch is left, which keeps its receiver busy meanwhile. */
@@ -203,13 +205,14 @@ struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int li
     int64_t now = clock_ms();
     int most;
 
-    if (has_enough(scheduler, now) || now < scheduler->next_poll || now < scheduler->rate_until)
+    if (has_enough(scheduler, now) || now < scheduler->next_poll || now < scheduler->rate_until ||
+        now < scheduler->turn_poll)
         return demand;
     most = claim_size(scheduler, limit, now);
     demand.of_tier[TIER_UNTRIED] = tier_wants(&scheduler->tiers[TIER_UNTRIED], most, now);
     demand.of_tier[TIER_RETRIES] = tier_wants(&scheduler->tiers[TIER_RETRIES],
                                               (int)lesser(most, room_for_retries(scheduler)), now);
-    demand.newest = demand.of_tier[TIER_UNTRIED] > 0 &&
+    demand.newest = demand.of_tier[TIER_UNTRIED] > 0 && !conf_sink_takes_turns(scheduler->sink) &&
                     (is_saturated(scheduler, now) ||
                      (gap_ms(&scheduler->tiers[TIER_UNTRIED]) > 0 && scheduler->newest_next));
     if (scheduler->retries == 0 && now >= scheduler->retries_turn) {
@@ -224,6 +227,8 @@ struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int li
 void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_demand *demand,
                             bool exhausted)
 {
+    if (demand->most > 0)
+        scheduler->turn_poll = 0;
     if (demand->of_tier[TIER_UNTRIED] > 0)
         scheduler->newest_next = !demand->newest;
     if (demand->order[0] == TIER_RETRIES && demand->of_tier[TIER_RETRIES] > 0)
@@ -232,6 +237,11 @@ void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_
         scheduler->next_poll = clock_ms() + scheduler->policy->poll_ms;
         scheduler->rate_backlog = false;
     }
+}
+
+void sink_scheduler_await_turn(struct sink_scheduler *scheduler)
+{
+    scheduler->turn_poll = clock_ms() + QUEUE_POLL_MS;
 }
 
 void sink_scheduler_notify(struct sink_scheduler *scheduler)
@@ -360,8 +370,11 @@ int sink_scheduler_linger_ms(const struct sink_scheduler *scheduler)
 
 int64_t sink_scheduler_next_change(const struct sink_scheduler *scheduler)
 {
-    const int64_t times[] = {scheduler->rate_until, scheduler->tiers[TIER_UNTRIED].paused_until,
-                             scheduler->tiers[TIER_RETRIES].paused_until, overtaken_at(scheduler),
+    const int64_t times[] = {scheduler->rate_until,
+                             scheduler->turn_poll,
+                             scheduler->tiers[TIER_UNTRIED].paused_until,
+                             scheduler->tiers[TIER_RETRIES].paused_until,
+                             overtaken_at(scheduler),
                              extra_slot_at(scheduler)};
     int64_t now = clock_ms(), next = INT64_MAX;
 

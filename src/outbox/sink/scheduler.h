@@ -5,7 +5,8 @@
  * - Messages that have not been tried yet go before retries, which never get every slot.
  * - A request that hangs while later ones succeed gives up its slot.
  * - After a run of failures that suggest an outage, attempts are spaced out, and alternate ones
- *   take the newest message, in case the run was one of bad messages. Any success ends that. */
+ *   take the newest message, in case the run was one of bad messages. Any success ends that.
+ * A sink that takes turns (conf_sink_takes_turns) always gets its oldest untried message. */
 #ifndef HOOKONCE_OUTBOX_SINK_SCHEDULER_H
 #define HOOKONCE_OUTBOX_SINK_SCHEDULER_H
 
@@ -61,6 +62,7 @@ struct sink_scheduler {
     int64_t next_poll;    /* set after a claim that got less than it wanted */
     int64_t rate_until;   /* until then the sink's rate allows no attempt */
     bool rate_backlog;    /* messages are waiting for that time */
+    int64_t turn_poll;    /* not 0: messages wait for the sink's turn, which is tried again then */
 };
 
 /* sinks: how many sinks share the process's file descriptors. */
@@ -72,6 +74,8 @@ struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int li
 /* Notes a claim, and whether it got less than it wanted. */
 void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_demand *demand,
                             bool exhausted);
+/* Notes instead that a claim got nothing, because another attempt has the sink's turn. */
+void sink_scheduler_await_turn(struct sink_scheduler *scheduler);
 /* Notes that messages may have become due. */
 void sink_scheduler_notify(struct sink_scheduler *scheduler);
 

@@ -1,0 +1,114 @@
+"""Who goes when: concurrency = 1 holds across all processes, and guarantee 7 holds beside it."""
+import signal
+import threading
+import time
+
+import hook
+from dispatch_case import Dispatch, put
+
+
+class Turns(Dispatch):
+    def setUp(self):
+        super().setUp()
+        self.gate, self.inside, self.overlaps, self.order = threading.Event(), [], 0, []
+        self.addCleanup(self.gate.set)
+        self.route = self.receiver(self.answer)
+
+    def answer(self, request):
+        name = request.headers["webhook-id"].split(":")[1][4:]
+        self.inside.append(name)
+        self.overlaps += len(self.inside) > 1
+        self.order.append(name)
+        self.gate.wait(hook.PATIENCE)
+        time.sleep(0.002)
+        self.inside.remove(name)
+        return 500 if name == "bad" else 200
+
+    def backlog(self, names, *lines):
+        self.configure(crm=self.http(self.route, "timeout = 3m", *lines), other=self.http(self.receiver(), "event_type = Other"))
+        for name in names:
+            put(self.db, name, "A")
+
+    def start_holder(self, *args):
+        """Returns a dispatcher whose first request waits at the gate."""
+        holder = self.start(*args)
+        hook.wait_for(lambda: self.order)
+        return holder
+
+    def start_waiter(self, *args):
+        """Returns a drain that has claimed at least once. The holder is stopped meanwhile, so only the drain can serve the other sink."""
+        self.running[0].send_signal(signal.SIGSTOP)
+        put(self.db, "sign", "Other")
+        waiter = self.start("--drain", *args)
+        hook.wait_for(lambda: self.db.count("outbox", "'other' = ANY (delivered_to)"))
+        self.running[0].send_signal(signal.SIGCONT)
+        return waiter
+
+    def test_one_at_a_time_in_the_order_of_arrival(self):
+        names = [str(n) for n in range(60)]
+        self.backlog(names, "concurrency = 1")
+        self.gate.set()
+        for process in [self.start("--drain", "--jobs", "3"), self.start("--drain")]:
+            self.assertEqual(process.wait(hook.PATIENCE), 0)
+        self.assertEqual((self.order, self.overlaps, self.published()), (names, 0, 60))
+
+    def test_claim_sees_a_lease_that_is_committed_while_it_waits(self):
+        self.backlog("ab", "concurrency = 1")
+        self.db.sql("INSERT INTO hookonce_sinks (name, paused_at) VALUES ('crm', now())")
+        self.drain()
+        self.db.sql("DELETE FROM hookonce_sinks")
+        self.gate.set()
+        rival = hook.postgres.Session(self.db.url)
+        self.addCleanup(rival.close)
+        rival.run("BEGIN; SELECT pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 47);"
+                  "UPDATE hookonce_queue SET state = 'sending', attempts = 1, available_at = now() + interval '1 hour' WHERE message_id = 1")
+        drain = self.start("--drain", "--max-time", "3s")
+        hook.wait_for(lambda: self.order or self.db.count("pg_stat_activity", "datname = current_database() AND wait_event = 'advisory'"))
+        rival.run("COMMIT")
+        drain.wait(hook.PATIENCE)
+        self.assertEqual(self.order, [])
+
+    def test_drain_takes_over_from_a_process_that_ends(self):
+        self.backlog("abc", "concurrency = 1")
+        holder = self.start_holder()
+        waiter = self.start_waiter()
+        holder.terminate()
+        self.gate.set()
+        self.assertEqual((holder.wait(hook.PATIENCE), waiter.wait(hook.PATIENCE)), (0, 0))
+        self.assertEqual((self.order, self.overlaps), (["a", "b", "c", "sign"], 0))
+
+    def test_killed_process_frees_the_turn_with_its_lease(self):
+        self.backlog("ab", "concurrency = 1")
+        self.start_holder().kill()
+        self.gate.set()
+        commits = "SELECT xact_commit FROM pg_stat_database WHERE datname = current_database()"
+        before = int(self.db.one(commits))
+        self.drain("--max-time", "2s")
+        self.assertEqual(self.order, ["a"])
+        self.assertLess(int(self.db.one(commits)) - before, 200, "the drain spins")
+        self.db.sql("UPDATE hookonce_queue SET available_at = now() + interval '1 s' WHERE state = 'sending'")
+        self.drain()
+        self.assertEqual((sorted(self.order), self.published()), (["a", "a", "b"], 2))
+
+    def test_drain_does_not_wait_if_nothing_else_is_due(self):
+        self.backlog("a", "concurrency = 1", "event_type = A")
+        self.start_holder()
+        self.assertEqual(self.start_waiter("--max-time", "1h").wait(hook.PATIENCE), 0)
+
+    def test_failed_message_does_not_stop_later_ones(self):
+        self.backlog(["bad", "a", "b"], "concurrency = 1")
+        self.gate.set()
+        self.drain()
+        self.assertEqual((self.order[:2], self.published()), (["bad", "a"], 2))
+
+    def test_other_limits_count_one_process(self):
+        self.backlog("abcd", "concurrency = 2")
+        self.start("--jobs", "2", "--drain")
+        hook.wait_for(lambda: len(self.inside) == 4)
+
+    def test_default_of_a_command_counts_one_process(self):
+        self.configure(run=self.gated_command())
+        put(self.db, "a", "A")
+        put(self.db, "b", "A")
+        self.start("--jobs", "2", "--drain")
+        hook.wait_for(lambda: self.db.count("hookonce_queue", "state = 'sending'") == 2)
