@@ -973,6 +973,8 @@ CREATE TABLE outbox (
     response_ms     integer,
     -- The start of that response. Secrets are masked.
     response        text,
+    -- When it was last requested again after it had been finished. It has waited only since then.
+    replayed_at     timestamptz,
     PRIMARY KEY (id),
     UNIQUE (idempotency_key)
 );
@@ -1098,6 +1100,7 @@ BEGIN
     IF coalesce(NEW.redacted, NEW.payload = '{}' AND isfinite(OLD.published_at)) THEN
         RETURN NULL;
     END IF;
+    NEW.replayed_at := now();
     NEW.routing := NULL;
     NEW.skipped_at := NULL;
     NEW.superseded := false;
@@ -1231,7 +1234,8 @@ CREATE TABLE hookonce_queue (
     latest         text,
     -- True if this forward had been finished before.
     resent         boolean       NOT NULL DEFAULT false,
-    -- Since when the forwards that it has superseded were waiting.
+    -- Since when it waits: from its queueing or the end of its delay, or as long as a forward that it has superseded. It is the
+    -- health check's age, and the place of a pending delivery. May be null if it was queued before schema version 47.
     waiting_since  timestamptz,
     -- How often a sign of recovery has made it due.
     early_retries  smallint      NOT NULL DEFAULT 0,
@@ -1361,7 +1365,12 @@ BEGIN
     END LOOP;
     IF firsts <> '{}' THEN
         WITH heads AS (
-            UPDATE hookonce_queue SET state = CASE attempts WHEN 0 THEN 'pending' ELSE 'retrying' END, available_at = greatest(available_at, now())
+            -- A forward that has superseded another takes that one's place, or a busy aggregate would never be sent during a
+            -- backlog. Other heads go to the back of the queue, where a claim's cursor cannot have passed them.
+            UPDATE hookonce_queue
+               SET state = CASE attempts WHEN 0 THEN 'pending' ELSE 'retrying' END,
+                   available_at = CASE WHEN latest IS NOT NULL AND waiting_since < available_at AND available_at <= now()
+                                       THEN waiting_since ELSE greatest(available_at, now()) END
              WHERE ctid = ANY (ARRAY(SELECT ctid FROM hookonce_queue WHERE ctid = ANY (firsts) FOR NO KEY UPDATE SKIP LOCKED))
             RETURNING order_key)
         SELECT undecided || ARRAY(SELECT unnest(headless) EXCEPT TABLE heads) INTO undecided;
@@ -1441,26 +1450,33 @@ END $$;
 CREATE TRIGGER hookonce_queue_released BEFORE UPDATE OF failed_attempt ON hookonce_queue FOR EACH ROW
     WHEN (NEW.state = 'sending' AND NEW.lease_token IS NULL) EXECUTE FUNCTION hookonce_queue_released();
 
--- The failed attempts to deliver a message: for each sink, the first one and the latest nine.
+-- The failed attempts to deliver a message: for each sink, the first one and the latest nine. Also the successful
+-- attempts that a replay has overwritten in outbox.
 CREATE TABLE hookonce_attempts (
     -- outbox.id
-    message_id  bigint      NOT NULL,
+    message_id   bigint      NOT NULL,
     -- The attempt's fencing token.
-    lease_token bigint      NOT NULL,
+    lease_token  bigint      NOT NULL,
     -- When the attempt started.
-    at          timestamptz NOT NULL,
+    at           timestamptz NOT NULL,
     -- Its number, which starts again at 1 after an operator's retry.
-    attempt     integer     NOT NULL,
+    attempt      integer     NOT NULL,
     -- How long it took; 0 if it ended without a result.
-    duration_ms integer     NOT NULL,
+    duration_ms  integer     NOT NULL,
     -- The HTTP status code, or a command's exit status; null if there was none.
-    status      integer,
+    status       integer,
     -- As in [sink NAME].
-    sink        text        NOT NULL,
+    sink         text        NOT NULL,
     -- The URL without its secrets; null if the sink has no URL.
-    destination text,
-    -- The cause, with the start of the response. Secrets are masked.
-    error       text        NOT NULL,
+    destination  text,
+    -- The cause, with the start of the response. For a success, only the start of the response. Secrets are masked.
+    error        text        NOT NULL,
+    -- When the message was delivered; null if the attempt failed.
+    delivered_at timestamptz,
+    -- When the application confirmed its commit; null if it did not.
+    confirmed_at timestamptz,
+    -- True if it confirmed with hookonce_once, and not with Hookonce-Applied.
+    marked       boolean,
     PRIMARY KEY (message_id, lease_token)
 );
 
@@ -1747,9 +1763,10 @@ END $$;
 CREATE FUNCTION hookonce_enqueue(forwards bigint[], sink text, tenant text, delay interval, resent boolean) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    INSERT INTO hookonce_queue (message_id, sink, tenant, state, order_key, ordered_at, latest, resent, available_at, delayed_until, first_due_at)
+    INSERT INTO hookonce_queue (message_id, sink, tenant, state, order_key, ordered_at, latest, resent, available_at, waiting_since,
+                                delayed_until, first_due_at)
     SELECT id, sink, tenant, CASE WHEN order_key IS NULL THEN 'pending' ELSE 'new' END, order_key, coalesce(arrived_at, 'epoch'), time_place,
-           resent, coalesce(now() + delay, now()), now() + delay, now() + delay
+           resent, coalesce(now() + delay, now()), coalesce(now() + delay, now()), now() + delay, now() + delay
       FROM unnest(forwards) AS id LEFT JOIN LATERAL (SELECT * FROM hookonce_arrivals WHERE message_id = id OFFSET 0) AS arrival ON true;
 END $$;
 
@@ -2005,7 +2022,7 @@ DECLARE
 BEGIN
     FOR ended IN
         SELECT order_key, min(ordered_at) AS ordered_at, min(first_due_at) AS first_due_at,
-               min(least(waiting_since, coalesce(delayed_until, (SELECT created_at FROM outbox WHERE id = message_id)))) AS waiting_since
+               min(coalesce(waiting_since, delayed_until, (SELECT created_at FROM outbox WHERE id = message_id))) AS waiting_since
           FROM hookonce_queue WHERE message_id = ANY ($1) AND NOT resent GROUP BY order_key
     LOOP
         UPDATE hookonce_queue
@@ -2320,8 +2337,8 @@ SELECT * FROM (
          coalesce(state, unqueued_state) AS state, coalesce(event_state, nullif(unqueued_state, 'behind'), 'waiting') AS event_state,
          coalesce(q.attempts, o.attempts) AS attempts, CASE WHEN message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_error,
          withheld IS TRUE AS withheld,
-         least(waiting_since, CASE WHEN delayed_until > now() THEN now() ELSE coalesce(delayed_until, created_at) END) AS waits_since
-    FROM (SELECT id, sink, aggregate_type, aggregate_id, event_type, test, created_at, routing, delivered_to, skipped_sinks, replay_sinks,
+         least(coalesce(waiting_since, delayed_until, replayed_at, created_at), now()) AS waits_since
+    FROM (SELECT id, sink, aggregate_type, aggregate_id, event_type, test, created_at, replayed_at, routing, delivered_to, skipped_sinks, replay_sinks,
                  CASE WHEN sink IS NOT NULL THEN source_provider END AS provider,
                  CASE WHEN sink IS NOT NULL THEN source_endpoint END AS endpoint,
                  CASE WHEN sink IS NOT NULL THEN source_event_id END AS event_id, attempts, last_error,
@@ -2491,7 +2508,7 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
     (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted'),
     (38, 'paths'), (39, 'tokens'), (40, 'search_terms'), (41, 'one_state'), (42, 'retries'), (43, 'event_times'),
-    (44, 'routes'), (45, 'delivery_states'), (46, 'receipt_states');
+    (44, 'routes'), (45, 'delivery_states'), (46, 'receipt_states'), (47, 'waiting_times');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

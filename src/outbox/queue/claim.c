@@ -74,7 +74,6 @@ static void add_claim(struct jsonbuild root, const struct conf_sink *sink,
         if (claim->cursors[tier].partial)
             add_cursor(tier_options, &claim->cursors[tier]);
     }
-    jsonbuild_number(options, "most", demand->most);
 }
 
 static void add_lost(struct jsonbuild list, const struct db_rows *rows, int row)

@@ -30,7 +30,7 @@ WITH wanted AS MATERIALIZED (
          CROSS JOIN LATERAL (SELECT hashtextextended(aggregate_id, hashtextextended(aggregate_type, 0)) AS aggregate
                                FROM outbox WHERE id = wanted.id OFFSET 0) AS unlocked
          LEFT JOIN LATERAL (SELECT id, sink, published_at, routing, available_at, attempts, last_error, first_sent_at,
-                                   delivered_to, replay_sinks, skipped_sinks
+                                   delivered_to, replay_sinks, skipped_sinks, created_at, replayed_at
                               FROM outbox WHERE id = wanted.id OFFSET 0 FOR NO KEY UPDATE SKIP LOCKED) AS o
                 ON published_at IS NULL AND coalesce(routing, 0) = 0
          LEFT JOIN LATERAL (
@@ -46,10 +46,12 @@ WITH wanted AS MATERIALIZED (
   SELECT message.*, name FROM message, unnest(sinks) AS name
    WHERE (name = ANY (delivered_to || skipped_sinks || queued)) IS NOT TRUE AND (name = ANY (replay_sinks)) IS NOT FALSE
 ), added AS (
-  -- A message that was never routed keeps the attempts that a release before 1.0.0 has left in outbox.
-  INSERT INTO hookonce_queue (message_id, sink, order_key, state, available_at, attempts, last_error, first_sent_at)
+  -- A message that was never routed keeps the attempts that a release before 1.0.0 has left in outbox. It has waited
+  -- for its routing too, whereas a delivery that is added to a routed message starts waiting now.
+  INSERT INTO hookonce_queue (message_id, sink, order_key, state, available_at, attempts, last_error, first_sent_at, waiting_since)
   SELECT id, name, hashtextextended(name, aggregate), CASE WHEN attempts > 0 AND NOT isfinite(available_at) THEN 'dead' ELSE 'new' END,
-         CASE WHEN isfinite(available_at) THEN available_at ELSE now() END, attempts, last_error, first_sent_at
+         CASE WHEN isfinite(available_at) THEN available_at ELSE now() END, attempts, last_error, first_sent_at,
+         CASE WHEN routing = 0 THEN now() ELSE coalesce(replayed_at, created_at) END
     FROM delivery WHERE sink IS NULL
   ON CONFLICT DO NOTHING
 ), refiltered AS (

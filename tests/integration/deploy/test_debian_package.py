@@ -119,7 +119,7 @@ class Upgraded(unittest.TestCase):
             with self.subTest(owner, schema=schema):
                 db = self.site(owner, schema)
                 self.assertRegex(self.upgrade(), NOT_RESTARTED)
-                self.assertEqual((self.version(db), self.upgrade()), (("46", owner), ""))
+                self.assertEqual((self.version(db), self.upgrade()), (("47", owner), ""))
 
     def test_it_says_whether_the_init_script_has_restarted_anything(self):
         self.stand_in("init.d/hookonce", "")
@@ -140,7 +140,7 @@ class Upgraded(unittest.TestCase):
     def test_it_says_if_it_may_not(self):
         db = self.site("other")
         self.assertRegex(self.upgrade(), "(?s)belong to the role other.*/etc/hookonce.conf was not migrated.*hookonce migrate")
-        self.assertEqual(self.version(db), ("46", ""))
+        self.assertEqual(self.version(db), ("47", ""))
 
     def test_it_creates_no_tables(self):
         db = self.site(None)
@@ -154,7 +154,7 @@ class Upgraded(unittest.TestCase):
         self.assertEqual(empty.count("pg_tables", "schemaname = 'public'"), 0)
         (self.etc / "hookonce/sites/empty.conf").unlink()
         self.assertRegex(self.upgrade(), NOT_RESTARTED)
-        self.assertEqual(self.version(shop), ("46", "nobody"))
+        self.assertEqual(self.version(shop), ("47", "nobody"))
 
 
 @hook.slow
