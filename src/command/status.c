@@ -1,9 +1,9 @@
 #include "admin/forward_status.h"
 #include "admin/metrics.h"
 #include "admin/response_times.h"
-#include "check.h"
 #include "cli/health_report.h"
 #include "common/text.h"
+#include "status_check.h"
 #include "status_sites.h"
 
 #include <inttypes.h>
@@ -342,7 +342,7 @@ static enum status print_status(struct command *c, const struct health *health)
     if (c->site != NULL && (format == STATUS_CHECK || format == STATUS_TABLE))
         return status_print_row(health, format);
     if (format == STATUS_CHECK)
-        return check_print(health);
+        return status_check_print(health);
     if (format == STATUS_PROMETHEUS)
         return print_metrics(c->db, health);
     if (format == STATUS_TABLE)

@@ -1,10 +1,10 @@
 #include "status_sites.h"
 
 #include "admin/metrics.h"
-#include "check.h"
 #include "cli/cmd.h"
 #include "cli/health_report.h"
 #include "common/stop.h"
+#include "status_check.h"
 
 #include <inttypes.h>
 #include <json-c/json_tokener.h>
@@ -73,7 +73,7 @@ enum status status_print_row(const struct health *health, enum status_format for
         if (list->count > 1)
             printf(" and %d more", list->count - 1);
     }
-    return format == STATUS_CHECK ? check_state(health) : health->failure;
+    return format == STATUS_CHECK ? status_check_state(health) : health->failure;
 }
 
 static enum status state_of(const struct site_entry *site)

@@ -51,7 +51,7 @@ static const char *named_file(const struct http_request *request)
  * the dashboard's own login is. A control panel may have added another, and the last one counts. */
 struct htaccess {
     char users[PATH_MAX]; /* hookonce's password file; "": the login is not hookonce's */
-    bool closed;          /* it admits nobody, as in a new archive */
+    bool closed;          /* it lets nobody in, as in a new archive */
 };
 
 /* Returns the arguments if the line has that directive; else NULL. */
@@ -84,7 +84,7 @@ static bool is_own_file(const char *users)
 
 static void read_htaccess(const char *program, struct htaccess *found)
 {
-    bool denies = false, admits = false, has_sections = false;
+    bool denies = false, allows = false, has_sections = false;
     char line[PATH_MAX];
     FILE *file;
 
@@ -100,10 +100,10 @@ static void read_htaccess(const char *program, struct htaccess *found)
         if (arguments_of(line, "Require all denied") != NULL)
             denies |= !has_sections;
         else
-            admits |= arguments_of(line, "Require") != NULL;
+            allows |= arguments_of(line, "Require") != NULL;
     }
     fclose(file);
-    found->closed = denies && !admits;
+    found->closed = denies && !allows;
     if (!is_own_file(found->users))
         found->users[0] = '\0';
 }

@@ -1,10 +1,10 @@
 /* hookonce: the operator's program, a table of sub-commands. */
 #include "admin/schema.h"
-#include "cli/arguments.h"
 #include "cli/as_user.h"
 #include "cli/cmd.h"
 #include "cli/completion.h"
 #include "cli/names.h"
+#include "cli/secret_arguments.h"
 #include "common/confine.h"
 #include "common/log.h"
 #include "common/version.h"
@@ -172,7 +172,7 @@ int main(int argc, char **argv)
     enum status status;
 
     disable_core_dumps();
-    if (!arguments_hide_secrets(argv))
+    if (!secret_arguments_hide(argv))
         return status_exit(cmd_fail(ST_NOMEM, "out of memory"));
     log_rotate_stderr();
     signal(SIGPIPE, SIG_IGN);

@@ -133,7 +133,7 @@ static enum status read_claim(struct active_attempts *active, const struct db_ro
 
 /* Takes over a list of new attempts. Those that are still ATTEMPT_CLAIMED are started or, with
  * closing, returned; the others are only recorded. */
-static void admit(struct active_attempts *active, struct attempt *list, bool closing)
+static void take_over(struct active_attempts *active, struct attempt *list, bool closing)
 {
     struct attempt **end = &active->list;
 
@@ -143,7 +143,7 @@ static void admit(struct active_attempts *active, struct attempt *list, bool clo
     for (struct attempt *a = list; a != NULL; a = a->next) {
         if (a->state != ATTEMPT_CLAIMED)
             continue;
-        sink_scheduler_admit(scheduler_of(active, a), a);
+        sink_scheduler_add(scheduler_of(active, a), a);
         if (closing)
             sink_scheduler_offer(scheduler_of(active, a), a, active->pool, true);
     }
@@ -265,7 +265,7 @@ enum status active_attempts_claim(struct active_attempts *active, int batch, boo
         status = forward_prepare(active->db, claimed);
     if (status == ST_OK)
         status = apply_rates(active, claimed);
-    admit(active, claimed, status != ST_OK);
+    take_over(active, claimed, status != ST_OK);
     return status;
 }
 
@@ -276,7 +276,7 @@ void active_attempts_probe(struct active_attempts *active)
     active->owes_probe = false;
     for (struct attempt *a = probes; a != NULL; a = a->next)
         attempt_start(a, active->pool);
-    admit(active, probes, false);
+    take_over(active, probes, false);
 }
 
 int64_t active_attempts_next_change(const struct active_attempts *active, int64_t latest)

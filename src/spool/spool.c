@@ -277,7 +277,7 @@ static bool load_cache(struct spool *s, int fd, struct usage_cache *cache)
 
 /* Checks the quotas and, unless name is NULL, moves that file from tmp/ to new/. Both happen under
  * one lock, so that concurrent writers cannot exceed the quotas. */
-static bool admit(struct spool *s, const char *name, size_t bytes)
+static bool enter_within_quotas(struct spool *s, const char *name, size_t bytes)
 {
     struct usage_cache cache;
     int fd = open_cache(s);
@@ -299,7 +299,7 @@ static bool admit(struct spool *s, const char *name, size_t bytes)
 
 bool spool_has_room(struct spool *s, size_t bytes)
 {
-    return admit(s, NULL, bytes);
+    return enter_within_quotas(s, NULL, bytes);
 }
 
 void spool_forget_usage(const struct spool *s)
@@ -337,7 +337,7 @@ bool spool_write(struct spool *s, int64_t arrived_us, const struct buf *content)
         return spool_fail(s, errno, "cannot create a file");
     written = write_flushed(s, fd, content);
     close(fd);
-    if (!written || !admit(s, name, content->len)) {
+    if (!written || !enter_within_quotas(s, name, content->len)) {
         unlinkat(s->dirs[SPOOL_TMP], name, 0);
         return false;
     }

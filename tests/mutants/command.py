@@ -27,7 +27,7 @@ MUTANTS = {
     10: (
         ("tables show the state names of scripts", [("src/admin/view.c", "return states_label(value);", "return value;")],
          ["cli/test_names.py::Names::test_shown_states_can_be_typed"]),
-        ("status --check changes its words", [("src/command/check.c", "finding_check_summary(f", "finding_summary(f")],
+        ("status --check changes its words", [("src/command/status_check.c", "finding_check_summary(f", "finding_summary(f")],
          ["cli/test_names.py::Names::test_status_check_keeps_its_words"]),
         ("setup echoes a database password", [("src/cli/prompt.c", "return colon != NULL;", "return colon == text;")],
          ["deploy/test_setup_prompts.py::Prompts::test_only_passwords_are_hidden"]),

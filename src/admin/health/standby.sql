@@ -7,7 +7,7 @@ SELECT current_setting('synchronous_standby_names') <> '' AND NOT pg_is_in_recov
          AND has_table_privilege('pg_catalog.pg_stat_activity', 'SELECT')
 
 -- name: standby_substitutes
--- The replication clients that synchronous_standby_names admits although they cannot be promoted: the
+-- The replication clients that synchronous_standby_names accepts although they cannot be promoted: the
 -- highest enum risk of standby.c, and the clients that have it. No row if there are none.
 -- A role without pg_read_all_stats sees only a client's name and database, and NULL as its sync_state.
 WITH listed AS (

@@ -13,7 +13,7 @@ enum { LIST_MAX = 300 };
 struct survey {
     char passing[LIST_MAX], others[LIST_MAX]; /* lists of URLs, for a message */
     const char *forward;                      /* a host that was not asked, or NULL */
-    bool restricted;                          /* a host may admit only the provider */
+    bool restricted;                          /* a host may allow only the provider */
     bool down;                                /* a host could not reach its backend */
 };
 

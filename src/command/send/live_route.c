@@ -120,8 +120,8 @@ static enum status confirm(const struct command *c, const struct live_route *rou
     return cmd_reads_yes(terminal) ? ST_OK : cmd_fail(ST_REFUSED, "nothing was sent");
 }
 
-enum status live_route_admit(struct command *c, const struct live_route *route,
-                             struct trial_key *trial)
+enum status live_route_confirm(struct command *c, const struct live_route *route,
+                               struct trial_key *trial)
 {
     bool real_key = trial->name == NULL && !route->edited;
     enum status status = ST_OK;

@@ -28,8 +28,8 @@ enum status live_route_compare(const struct command *c, const char *body, size_t
 /* Gives the trial the event's real key, unless the user has named another or edited the
  * event: its mark would make the route skip the real one. Asks at a terminal if
  * the route may apply the event, and records the request. Does nothing without route->sink. */
-enum status live_route_admit(struct command *c, const struct live_route *route,
-                             struct trial_key *trial) MUST_CHECK;
+enum status live_route_confirm(struct command *c, const struct live_route *route,
+                               struct trial_key *trial) MUST_CHECK;
 
 /* Only records the request, in the event's history and in the audit log. */
 enum status live_route_record(struct command *c, const struct live_route *route,

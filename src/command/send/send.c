@@ -47,7 +47,7 @@ static enum status send_stored(struct command *c, const struct stored_options *o
     enum status status = stored_open(c, options, &stored);
 
     if (status == ST_OK)
-        status = live_route_admit(c, &stored.live, &trial);
+        status = live_route_confirm(c, &stored.live, &trial);
     if (status != ST_OK)
         return status;
     trial.secrets = stored.key_secrets;
@@ -106,8 +106,8 @@ static void open_live_route(struct command *c, const struct signer *signer, stru
 }
 
 /* A file may hold an event that the inbox has. id gets the event's id. */
-static enum status admit_file(struct command *c, const struct sender *s, struct buf *id,
-                              struct live_route *live)
+static enum status confirm_file(struct command *c, const struct sender *s, struct buf *id,
+                                struct live_route *live)
 {
     struct signed_call request;
     enum status status = ST_OK;
@@ -120,7 +120,7 @@ static enum status admit_file(struct command *c, const struct sender *s, struct 
         status = live_route_find(c, NULL, live);
     if (status == ST_OK && live->sink != NULL)
         status = live_route_compare(c, s->signing.body, s->signing.len, live);
-    return status == ST_OK ? live_route_admit(c, live, s->trial) : status;
+    return status == ST_OK ? live_route_confirm(c, live, s->trial) : status;
 }
 
 static enum status send_file(struct command *c, struct sender *s, const char *path)
@@ -135,7 +135,7 @@ static enum status send_file(struct command *c, struct sender *s, const char *pa
     buf_init(&id, INT32_MAX);
     c->piped |= strcmp(path, "-") == 0;
     if (status == ST_OK && c->db != NULL)
-        status = admit_file(c, s, &id, &live);
+        status = confirm_file(c, s, &id, &live);
     if (status == ST_OK)
         status = signer_send(s->web, s->url, &s->signing, s->trial, path);
     buf_release(&id);

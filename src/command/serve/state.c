@@ -88,7 +88,7 @@ static enum status make_directory(struct state *state)
                                   : cmd_fail(ST_IO, "%s belongs to another user: " ELSEWHERE, path);
 }
 
-static enum status admit_user(const struct state *state)
+static enum status grant_access(const struct state *state)
 {
     pid_t pid;
     int code;
@@ -162,7 +162,7 @@ enum status state_open(struct state *state)
 
     state->record_fd = serving_lock(state->directory);
     status = state->record_fd < 0 ? ST_IO : await_earlier_servers(state);
-    return status == ST_OK ? admit_user(state) : status;
+    return status == ST_OK ? grant_access(state) : status;
 }
 
 enum status state_write(const struct state *state, const char *name, const struct buf *content)

@@ -252,7 +252,7 @@ void sink_scheduler_notify(struct sink_scheduler *scheduler)
 
 /* Attempts */
 
-void sink_scheduler_admit(struct sink_scheduler *scheduler, struct attempt *a)
+void sink_scheduler_add(struct sink_scheduler *scheduler, struct attempt *a)
 {
     a->since = clock_ms();
     scheduler->claimed++;

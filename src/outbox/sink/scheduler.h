@@ -80,7 +80,7 @@ void sink_scheduler_await_turn(struct sink_scheduler *scheduler);
 void sink_scheduler_notify(struct sink_scheduler *scheduler);
 
 /* Counts a new attempt, which must then be offered until it is started or returned. */
-void sink_scheduler_admit(struct sink_scheduler *scheduler, struct attempt *a);
+void sink_scheduler_add(struct sink_scheduler *scheduler, struct attempt *a);
 /* Starts a claimed attempt if the sink has room. Marks it ATTEMPT_RETURNED instead if it has waited
  * too long, or if closing is set. */
 void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,

@@ -187,7 +187,7 @@ static bool wants_name(const struct collector *c, const char *kind, const char *
 
 /* Accepts a field, and counts it, if it fits and contains no secret. A long value is dropped rather
  * than truncated, because a truncated value could be mistaken for a different one. */
-static bool admit(struct collector *c, struct form_text name, struct form_text value)
+static bool accept_field(struct collector *c, struct form_text name, struct form_text value)
 {
     if (value.len > VALUE_BYTES || name.len + value.len > c->room ||
         sensitive_text(c->policy, name.at, name.len) ||
@@ -200,8 +200,8 @@ static bool admit(struct collector *c, struct form_text name, struct form_text v
 
 static void add_header(struct collector *c, const char *name, const char *value, struct buf *out)
 {
-    if (value == NULL ||
-        !admit(c, (struct form_text){name, strlen(name)}, (struct form_text){value, strlen(value)}))
+    if (value == NULL || !accept_field(c, (struct form_text){name, strlen(name)},
+                                       (struct form_text){value, strlen(value)}))
         return;
     buf_text(out, c->kept > 1 ? "," : "");
     jsonquote(name, strlen(name), out);
@@ -266,7 +266,7 @@ static void filter_query(struct collector *c, struct form *form)
         const struct form_field field = form->fields[i];
 
         if (fold_name(field.name.at, field.name.len, folded) &&
-            wants_name(c, QUERY, folded, MATCH_PATTERN) && admit(c, field.name, field.value))
+            wants_name(c, QUERY, folded, MATCH_PATTERN) && accept_field(c, field.name, field.value))
             form->fields[count++] = field;
     }
     form->count = count;

@@ -75,7 +75,7 @@ Test(jwt, spelling)
     }
 }
 
-/* Each limit admits its own value, and not one more. */
+/* Each limit allows its own value, and not one more. */
 Test(jwt, limits)
 {
     for (int over = 0; over <= 1; over++) {

@@ -1,4 +1,4 @@
-#include "check.h"
+#include "status_check.h"
 
 #include <inttypes.h>
 
@@ -91,12 +91,12 @@ static void print_spool_figures(const struct health *h)
     printf(" spool_age=%" PRId64 "s spool_bad=%" PRId64, total.oldest_seconds, total.bad);
 }
 
-enum status check_state(const struct health *health)
+enum status status_check_state(const struct health *health)
 {
     return state_of(health).status;
 }
 
-enum status check_print(const struct health *health)
+enum status status_check_print(const struct health *health)
 {
     const struct plugin_state state = state_of(health);
 

@@ -1,4 +1,4 @@
-#include "cli/arguments.h"
+#include "cli/secret_arguments.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +35,7 @@ static char *find_secret(const char *previous, char *word)
     return has_password(word) ? word : NULL;
 }
 
-bool arguments_hide_secrets(char **argv)
+bool secret_arguments_hide(char **argv)
 {
     size_t size = 0;
     char *copy;
