@@ -151,7 +151,7 @@ int http_serve(const struct http_handler *handler);
 /* Tells the transport, during store or finish, that the work has stalled. The transport may then
  * fork assistants for the other requests that it has accepted. */
 void http_note_stall(void);
-/* Sets what http_note_stall calls; NULL: nothing. Only for backlog.c. */
+/* Sets what http_note_stall calls; NULL: nothing. Only for assistants.c. */
 void http_on_stall(void (*call)(void));
 
 /* The two transports, only for http_serve. */

@@ -263,6 +263,15 @@ void exchange_end(struct exchange *x)
     release(w);
 }
 
+void exchange_finish(struct exchange *x, const struct http_handler *handler)
+{
+    exchange_log(x);
+    if (x->taken != NULL)
+        (void)handler->finish(handler->self, x->taken, true);
+    exchange_end(x);
+    exchange_log(NULL);
+}
+
 void exchange_share(void)
 {
     for (size_t i = 0; i < ARRAY_LEN(exchanges); i++)

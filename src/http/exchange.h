@@ -29,6 +29,8 @@ bool exchange_begin(struct exchange *x, int *failed) MUST_CHECK;
 void exchange_log(struct exchange *x);
 /* Sends the response, and closes the connection. */
 void exchange_end(struct exchange *x);
+/* Has the handler store what it has taken from the request, if anything, and then responds. */
+void exchange_finish(struct exchange *x, const struct http_handler *handler);
 
 /* Call this before a fork: the open exchanges will then exist in two processes. One of them calls
  * exchange_end. */

@@ -274,7 +274,7 @@ void http_format(const struct http_reply *reply, struct buf *out)
     buf_release(&body);
 }
 
-/* Not in backlog.c, because programs that are linked without libfcgi report stalls too. */
+/* Not in assistants.c, because programs that are linked without libfcgi report stalls too. */
 static void (*on_stall)(void);
 
 void http_note_stall(void)

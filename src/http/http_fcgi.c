@@ -3,8 +3,8 @@
  * After an outage many deliveries arrive at once. COMMIT is most of a delivery's cost, and several
  * deliveries can share one. So before the first request is stored, those that are already waiting
  * are gathered into a batch with it. A request that has not arrived completely, or that is for
- * another site, is served after the batch. If the batch turns slow, backlog.h takes over. */
-#include "backlog.h"
+ * another site, is served after the batch. If the batch turns slow, assistants.h takes over. */
+#include "assistants.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
@@ -143,7 +143,7 @@ static int respond_to_stored(const struct http_handler *handler, struct exchange
     return left;
 }
 
-/* Stores a batch, and responds to each request. Those that must be stored alone come last. next is
+/* Stores the taken requests, and responds to each. Those that a batch leaves out come last. next is
  * as for gather; returns it if it is still to be served. */
 static struct exchange *store_all(const struct http_handler *handler, struct exchange **all,
                                   int count, struct exchange *next)
@@ -153,11 +153,16 @@ static struct exchange *store_all(const struct http_handler *handler, struct exc
 
     for (int i = 0; i < count; i++)
         taken[i] = all[i]->taken;
-    backlog_begin(handler, next);
     exchange_log(all[0]);
-    handler->store(handler->self, taken, count);
-    backlog_finish(all, respond_to_stored(handler, all, count));
-    next = backlog_end();
+    if (count == 1 && next == NULL) { /* no other request waits, however long this one takes */
+        handler->store(handler->self, taken, count);
+        exchange_finish(all[0], handler);
+    } else {
+        assistants_begin(handler, next);
+        handler->store(handler->self, taken, count);
+        assistants_finish(all, respond_to_stored(handler, all, count));
+        next = assistants_end();
+    }
     note_batch(count, began);
     return next;
 }

@@ -1,4 +1,4 @@
-#include "backlog.h"
+#include "assistants.h"
 
 #include "common/clock.h"
 
@@ -32,16 +32,6 @@ static struct backlog {
     int assistant_count;
     bool is_assistant;
 } backlog;
-
-/* Stores what the handler has taken from the request, if anything, and responds. */
-static void finish(struct exchange *x)
-{
-    exchange_log(x);
-    if (x->taken != NULL)
-        (void)backlog.handler->finish(backlog.handler->self, x->taken, true);
-    exchange_end(x);
-    exchange_log(NULL);
-}
 
 /* Runs work in a new process, which never returns to the caller. Returns whether it was started. */
 static bool start_assistant(void (*work)(void))
@@ -79,13 +69,13 @@ static void assist_with_next(void)
         return;
     exchange_log(x);
     x->taken = handler->take(handler->self, &x->request, &x->reply);
-    finish(x);
+    exchange_finish(x, handler);
     handler->after(handler->self);
 }
 
 static void serve_leftover(int i)
 {
-    finish(backlog.left[i]);
+    exchange_finish(backlog.left[i], backlog.handler);
     backlog.left[i] = NULL;
     backlog.claims->served[i] = true;
 }
@@ -134,14 +124,14 @@ static void hand_over(void)
     offer_leftovers();
 }
 
-void backlog_begin(const struct http_handler *handler, struct exchange *next)
+void assistants_begin(const struct http_handler *handler, struct exchange *next)
 {
     backlog = (struct backlog){.handler = handler, .next = next, .claims = &backlog.own};
     backlog.patient_until = clock_ms() + PATIENCE_MS;
     http_on_stall(hand_over);
 }
 
-void backlog_finish(struct exchange *const *left, int count)
+void assistants_finish(struct exchange *const *left, int count)
 {
     for (backlog.count = 0; backlog.count < count; backlog.count++)
         backlog.left[backlog.count] = left[backlog.count];
@@ -152,7 +142,7 @@ void backlog_finish(struct exchange *const *left, int count)
     }
 }
 
-struct exchange *backlog_end(void)
+struct exchange *assistants_end(void)
 {
     http_on_stall(NULL);
     for (int n = 0; n < backlog.assistant_count; n++) {
@@ -166,7 +156,7 @@ struct exchange *backlog_end(void)
             backlog.handler->assistants->drop(backlog.handler->self, x->taken);
             exchange_drop(x);
         } else if (x != NULL) { /* its assistant was killed; the key makes a second try safe */
-            finish(x);
+            exchange_finish(x, backlog.handler);
         }
     }
     if (backlog.claims->next) {
