@@ -9,23 +9,22 @@
 /* Runs up to DB_BATCH_MAX prepared items in their order. Each item begins a statement, unless it
  * has joins_previous. Each statement is a transaction, unless shares_commit makes them all one.
  * Stops at the first failure and returns it. *committed counts the items before the failed
- * transaction, whose rows have been read. */
+ * transaction, whose progress has been set. */
 enum status pipeline_commit(struct db *db, const struct db_limits *limits,
                             struct receive_item *const *items, int count, bool shares_commit,
                             int *committed) MUST_CHECK;
 
-/* An event's id, and its index among the caller's events. */
+/* A receipt's key, and the event's index among the caller's events. */
 struct event_key {
-    const char *id;
+    const char *id, *endpoint;
     int index;
 };
 
-/* Sorts keys into the order in which every transaction locks receipts. Equal ids keep their order.
- */
+/* Sorts keys into the order in which every transaction locks receipts. Equal keys keep theirs. */
 void pipeline_sort_keys(struct event_key *keys, int count);
 
-/* Returns the daemons for which the committed row has left work, for wake_send. */
-int pipeline_work_for(const struct receive_row *row, enum action action);
+/* Returns the daemons for which a committed event has left work, for wake_send. */
+int pipeline_work_for(const struct event_progress *event, enum action action);
 
 /* Returns the id of the object that the event's handler probably locks, or "". Events that share a
  * transaction are sorted by it. */

@@ -30,20 +30,18 @@ enum functions {
 /* Returns the least that lets an event with this binding be applied. */
 enum functions functions_for(enum binding binding);
 
-/* A row of the statement's result. */
-struct receive_row {
-    int n;       /* the event's place, as given to statement_add */
-    bool stored; /* false: the statement left the event out, and outcome means nothing */
+/* What has become of an event so far. A zeroed struct says that it is not stored yet. */
+struct event_progress {
+    bool stored; /* false: outcome means nothing */
     enum outcome outcome;
     bool awaits_attempt; /* the receipt is due for its first attempt */
     bool forwarded;
     bool other_body; /* set by duplicates.h: the body differs from the receipt's */
     struct binding_run run;
 };
-struct receive_row receive_row(const struct db_rows *rows, int row);
 /* Returns the outcome for the response: accepted while a forward is pending, and duplicate if
  * nothing was stored. */
-enum outcome receive_outcome(const struct receive_row *row);
+enum outcome receive_outcome(const struct event_progress *event);
 
 /* One event in a statement. It owns no memory, but must not be moved after item_prepare. */
 struct receive_item {
@@ -63,7 +61,7 @@ struct receive_item {
     char last_error[DB_ERROR_MAX + 8];
 
     /* Set after COMMIT: */
-    struct receive_row row;
+    struct event_progress progress;
 };
 
 /* Chooses the effect, and lets the handler in C read the event. ST_NOMEM. */
@@ -95,6 +93,10 @@ enum status statement_bind(struct statement *s, const struct receive_item *commo
 enum status statement_of_one(struct statement *s, struct receive_item *item,
                              struct db_statement *bound) MUST_CHECK;
 void statement_release(struct statement *s);
+
+/* Read a row of the result: its event's place, as given to statement_add, and what became of it. */
+int statement_place(const struct db_rows *rows, int row);
+struct event_progress statement_progress(const struct db_rows *rows, int row);
 
 /* Returns the bytes that are to be stored beside the receipt's payload, or NULL. */
 struct db_arg statement_raw_body(const struct receipt *receipt);

@@ -160,13 +160,13 @@ enum status db_batch(struct db *db, const struct db_limits *limits,
                      const struct db_statement *statements, int count,
                      struct db_rows **rows) MUST_CHECK;
 
-/* Runs up to DB_BATCH_MAX statements in one round trip; not for trials. The first `shared`
- * statements are one transaction, and each of the others has its own. Stops at the first failure
+/* Runs up to DB_BATCH_MAX statements in one round trip; not for trials. With shares_commit they are
+ * one transaction; otherwise each is its own. Stops at the first failure
  * and returns it. *committed counts the confirmed statements, whose rows must be freed; the other
  * rows are NULL. After ST_DB_LOST and ST_DB_TIMEOUT, later statements may have been committed
  * too. */
 enum status db_transactions(struct db *db, const struct db_limits *limits,
-                            const struct db_statement *statements, int count, int shared,
+                            const struct db_statement *statements, int count, bool shares_commit,
                             struct db_rows **rows, int *committed) MUST_CHECK;
 
 /* Opens a transaction in which db_query and db_script work, until db_commit or db_roll_back. */

@@ -181,10 +181,10 @@ static enum status commit_items(struct db *db, const struct db_limits *limits,
     if (status == ST_OK)
         status = pipeline_commit(db, limits, items, count, false, committed);
     for (int i = 0; i < *committed; i++) {
-        if (items[i]->row.stored)
+        if (items[i]->progress.stored)
             mark_stored(all[i]);
         if (all[i]->type != NULL)
-            type_history_applied(all[i]->type, &items[i]->row.run);
+            type_history_applied(all[i]->type, &items[i]->progress.run);
     }
     return status;
 }
@@ -235,9 +235,9 @@ static bool count_duplicates(struct db *db, struct batch_item *const *all, int c
     if (status == ST_OK)
         status = duplicates_count_plain(db, statement_ms, items, count);
     for (int i = 0; i < count; i++) {
-        if (all[i]->item.row.stored)
+        if (all[i]->item.progress.stored)
             mark_stored(all[i]);
-        if (all[i]->item.row.stored && all[i]->type != NULL)
+        if (all[i]->item.progress.stored && all[i]->type != NULL)
             type_history_duplicate(all[i]->type);
     }
     return db_connected(db) && status != ST_DB_TIMEOUT;

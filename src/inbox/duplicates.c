@@ -1,44 +1,37 @@
 #include "duplicates.h"
 
+#include "inbox/pipeline.h"
 #include "inbox/redelivery.sql.h"
 
-#include <stdlib.h>
-#include <string.h>
-
-static struct receive_row duplicate(bool other_body)
+static struct event_progress duplicate(bool other_body)
 {
-    return (struct receive_row){
+    return (struct event_progress){
         .stored = true, .outcome = OUTCOME_DUPLICATE, .other_body = other_body};
-}
-
-static int compare_keys(const void *a, const void *b)
-{
-    const struct receipt *x = &(*(struct receive_item *const *)a)->receipt,
-                         *y = &(*(struct receive_item *const *)b)->receipt;
-    int order = strcmp(x->event->id, y->event->id);
-
-    return order != 0 ? order : strcmp(x->endpoint, y->endpoint);
 }
 
 /* Each item has a statement of its own, so that the receipts are locked in key order. In a join
  * with arrays, the planner would choose the order. */
-enum status duplicates_count_plain(struct db *db, int statement_ms, struct receive_item **items,
-                                   int count)
+enum status duplicates_count_plain(struct db *db, int statement_ms,
+                                   struct receive_item *const *items, int count)
 {
     const struct db_limits limits = {.statement_ms = statement_ms, .by_index = true};
     struct db_statement statements[DB_BATCH_MAX] = {{0}};
+    struct event_key keys[DB_BATCH_MAX] = {{0}};
     struct db_rows *rows[DB_BATCH_MAX];
     enum status status;
 
-    qsort(items, (size_t)count, sizeof(struct receive_item *), compare_keys);
+    for (int i = 0; i < count; i++)
+        keys[i] = (struct event_key){items[i]->receipt.event->id, items[i]->receipt.endpoint, i};
+    pipeline_sort_keys(keys, count);
     for (int i = 0; i < count; i++) {
-        const struct receipt *receipt = &items[i]->receipt;
+        struct receive_item *item = items[keys[i].index];
+        const struct receipt *receipt = &item->receipt;
         const struct event *event = receipt->event;
 
-        items[i]->arguments.count = 0;
+        item->arguments.count = 0;
         statements[i].sql = SQL_TEXT(plain_duplicate);
         statements[i].params =
-            BIND(&items[i]->arguments, plain_duplicate, .provider = TEXT(receipt->provider),
+            BIND(&item->arguments, plain_duplicate, .provider = TEXT(receipt->provider),
                  .endpoint = TEXT(receipt->endpoint), .event_id = TEXT(event->id),
                  .event_type = TEXT(event->type), .payload = JSON(event->text),
                  .raw_body = BYTES(event->raw, event->raw_len));
@@ -46,7 +39,7 @@ enum status duplicates_count_plain(struct db *db, int statement_ms, struct recei
     status = db_batch(db, &limits, statements, count, rows);
     for (int i = 0; status == ST_OK && i < count; i++) {
         if (db_rows_count(rows[i]) > 0)
-            items[i]->row = duplicate(false);
+            items[keys[i].index]->progress = duplicate(false);
         db_rows_free(rows[i]);
     }
     return status;
@@ -65,7 +58,7 @@ void duplicates_add(struct db_arrays *events, const struct receipt *receipt, int
 
 enum status duplicates_commit(struct db *db, int statement_ms, const struct receipt *common,
                               struct db_arrays *events, bool must_write,
-                              struct receive_row *results)
+                              struct event_progress *results)
 {
     enum { N, OTHER_BODY }; /* the columns of the result */
     const struct db_limits limits = {.statement_ms = statement_ms, .by_index = true};

@@ -6,18 +6,18 @@
 #include "inbox/statement.h"
 
 /* Counts those of up to DB_BATCH_MAX items that are plain duplicates, in one transaction, and marks
- * them as stored. They need not be prepared. Sorts the array. */
-enum status duplicates_count_plain(struct db *db, int statement_ms, struct receive_item **items,
-                                   int count) MUST_CHECK;
+ * them as stored. They need not be prepared. */
+enum status duplicates_count_plain(struct db *db, int statement_ms,
+                                   struct receive_item *const *items, int count) MUST_CHECK;
 
 /* Appends an event that the receive statement left out. n: its position in its list, from 1. */
 void duplicates_add(struct db_arrays *events, const struct receipt *receipt, int n);
 
 /* Counts those events that have a receipt, under their own id or their older one, and keeps
- * differing bodies. Marks each of them as stored in results, which has a row for each position.
+ * differing bodies. Marks each of them as stored in results, which has an entry for each position.
  * common: what their receipts share. must_write: the delivery has committed nothing yet. */
 enum status duplicates_commit(struct db *db, int statement_ms, const struct receipt *common,
                               struct db_arrays *events, bool must_write,
-                              struct receive_row *results) MUST_CHECK;
+                              struct event_progress *results) MUST_CHECK;
 
 #endif

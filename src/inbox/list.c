@@ -24,7 +24,7 @@ enum { LOCK_MS = 250 };
 
 /* An element while it is parsed. Only a few are at a time, to save memory. */
 struct parsed {
-    struct receive_row *element;
+    struct event_progress *element;
     struct event event;
     struct plan plan;
     struct receive_item item;
@@ -35,13 +35,13 @@ struct list_job {
     struct delivery *delivery;
     struct receipt common;
     int count;
-    struct receive_row *elements; /* what has become of each */
-    struct event_key *keys;       /* sorted by id */
-    struct buf ids;               /* the texts of the keys */
-    int unidentified;             /* index of the first element without an id or type; -1: none */
-    size_t bytes;                 /* of all elements */
-    bool has_written;             /* a transaction has written something */
-    int64_t until;                /* clock_ms at which the time for effects ends */
+    struct event_progress *elements; /* what has become of each */
+    struct event_key *keys;          /* sorted by id */
+    struct buf ids;                  /* the texts of the keys */
+    int unidentified; /* index of the first element without an id or type; -1: none */
+    size_t bytes;     /* of all elements */
+    bool has_written; /* a transaction has written something */
+    int64_t until;    /* clock_ms at which the time for effects ends */
     struct parsed window[DB_BATCH_MAX];
 };
 
@@ -84,7 +84,7 @@ static enum status sort_keys(struct list_job *job)
         return status != ST_OK ? status : ST_NOMEM;
     id = job->ids.data;
     for (int i = 0; i < job->count; i++, id += strlen(id) + 1)
-        job->keys[i] = (struct event_key){id, i};
+        job->keys[i] = (struct event_key){id, job->common.endpoint, i};
     pipeline_sort_keys(job->keys, job->count);
     return ST_OK;
 }
@@ -126,11 +126,11 @@ static void read_receipts(struct list_job *job, const struct db_rows *rows)
     int whom = 0;
 
     for (int i = 0; i < db_rows_count(rows); i++) {
-        struct receive_row row = receive_row(rows, i);
+        struct event_progress *element = &job->elements[statement_place(rows, i) - 1];
 
-        job->elements[row.n - 1] = row;
-        job->has_written |= row.stored;
-        whom |= pipeline_work_for(&row, ACTION_QUEUE);
+        *element = statement_progress(rows, i);
+        job->has_written |= element->stored;
+        whom |= pipeline_work_for(element, ACTION_QUEUE);
     }
     wake_send(job->db, whom);
 }
@@ -231,7 +231,7 @@ static enum status commit_receipts(struct list_job *job)
 
 /* Applying the events */
 
-static void note_applied(struct list_job *job, struct receive_row *e,
+static void note_applied(struct list_job *job, struct event_progress *e,
                          const struct receive_result *one)
 {
     struct receive_result *whole = &job->delivery->result;
@@ -322,7 +322,7 @@ static void apply_elements(struct list_job *job)
 }
 
 /* Keeps one outcome for the whole list: accepted weighs most, duplicate least. */
-static void count_outcome(struct receive_result *result, const struct receive_row *e)
+static void count_outcome(struct receive_result *result, const struct event_progress *e)
 {
     static const int weight[] = {[OUTCOME_DUPLICATE] = 0,
                                  [OUTCOME_IGNORED] = 1,
@@ -353,7 +353,7 @@ enum status list_store(struct db *db, struct delivery *d, const struct receipt *
     job->common = *common;
     job->count = d->elements.count;
     job->unidentified = -1;
-    job->elements = calloc((size_t)job->count, sizeof(struct receive_row));
+    job->elements = calloc((size_t)job->count, sizeof(struct event_progress));
     job->keys = calloc((size_t)job->count, sizeof(struct event_key));
     buf_init(&job->ids, SIZE_MAX - 1);
     if (job->elements != NULL && job->keys != NULL)

@@ -18,6 +18,8 @@ static int compare_keys(const void *a, const void *b)
     const struct event_key *x = a, *y = b;
     int order = strcmp(x->id, y->id);
 
+    if (order == 0)
+        order = strcmp(x->endpoint, y->endpoint);
     return order != 0 ? order : x->index - y->index;
 }
 
@@ -26,15 +28,15 @@ void pipeline_sort_keys(struct event_key *keys, int count)
     qsort(keys, (size_t)count, sizeof(*keys), compare_keys);
 }
 
-int pipeline_work_for(const struct receive_row *row, enum action action)
+int pipeline_work_for(const struct event_progress *event, enum action action)
 {
     int whom = 0;
 
-    if (!row->stored)
+    if (!event->stored)
         return 0;
-    if (row->forwarded || row->outcome == OUTCOME_PROCESSED) /* a handler may write messages */
+    if (event->forwarded || event->outcome == OUTCOME_PROCESSED) /* a handler may write messages */
         whom |= WAKE_DISPATCHERS;
-    if (row->outcome == OUTCOME_ACCEPTED && (row->awaits_attempt || action == ACTION_FAIL))
+    if (event->outcome == OUTCOME_ACCEPTED && (event->awaits_attempt || action == ACTION_FAIL))
         whom |= WAKE_WORKERS;
     return whom;
 }
@@ -55,14 +57,15 @@ static enum status bind_items(struct pipeline *p, struct receive_item *const *it
     struct event_key keys[DB_BATCH_MAX] = {{0}};
 
     for (int i = first; i < end; i++)
-        keys[i - first] = (struct event_key){items[i]->receipt.event->id, i};
+        keys[i - first] =
+            (struct event_key){items[i]->receipt.event->id, items[i]->receipt.endpoint, i};
     pipeline_sort_keys(keys, end - first);
     for (int i = 0; i < end - first; i++)
         statement_add(statement, items[keys[i].index], keys[i].index + 1);
     return statement_bind(statement, items[first], &p->bound[p->count++]);
 }
 
-/* Gives the items their rows from the first statements, and returns how many items those have. */
+/* Reads the results of the first statements into their items, and returns how many those are. */
 static int read_rows(struct db *db, struct pipeline *p, int statements,
                      struct receive_item *const *items)
 {
@@ -70,10 +73,10 @@ static int read_rows(struct db *db, struct pipeline *p, int statements,
 
     for (int s = 0; s < statements; s++) {
         for (int i = 0; i < db_rows_count(p->rows[s]); i++) {
-            struct receive_row row = receive_row(p->rows[s], i);
+            struct receive_item *item = items[statement_place(p->rows[s], i) - 1];
 
-            items[row.n - 1]->row = row;
-            whom |= pipeline_work_for(&row, items[row.n - 1]->action);
+            item->progress = statement_progress(p->rows[s], i);
+            whom |= pipeline_work_for(&item->progress, item->action);
         }
         count += p->statements[s].events.rows;
         db_rows_free(p->rows[s]);
@@ -99,8 +102,8 @@ enum status pipeline_commit(struct db *db, const struct db_limits *limits,
         status = bind_items(p, items, first, end);
     }
     if (status == ST_OK)
-        status = db_transactions(db, limits, p->bound, p->count, shares_commit ? p->count : 0,
-                                 p->rows, &confirmed);
+        status =
+            db_transactions(db, limits, p->bound, p->count, shares_commit, p->rows, &confirmed);
     *committed = read_rows(db, p, confirmed, items);
     for (int s = 0; s < p->count; s++)
         statement_release(&p->statements[s]);

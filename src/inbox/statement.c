@@ -294,14 +294,18 @@ static struct binding_run read_run(const struct db_rows *rows, int row)
     return run;
 }
 
-struct receive_row receive_row(const struct db_rows *rows, int row)
+int statement_place(const struct db_rows *rows, int row)
+{
+    return (int)db_number(rows, row, N);
+}
+
+struct event_progress statement_progress(const struct db_rows *rows, int row)
 {
     const char *word = db_value(rows, row, OUTCOME);
-    struct receive_row read = {.n = (int)db_number(rows, row, N),
-                               .stored = word != NULL,
-                               .awaits_attempt = db_true(rows, row, AWAITS_ATTEMPT),
-                               .forwarded = db_true(rows, row, FORWARDED),
-                               .run = read_run(rows, row)};
+    struct event_progress read = {.stored = word != NULL,
+                                  .awaits_attempt = db_true(rows, row, AWAITS_ATTEMPT),
+                                  .forwarded = db_true(rows, row, FORWARDED),
+                                  .run = read_run(rows, row)};
 
     for (enum outcome outcome = 0; read.stored && outcome <= OUTCOME_PARKED; outcome++) {
         if (strcmp(word, outcome_word(outcome)) == 0)
@@ -310,18 +314,18 @@ struct receive_row receive_row(const struct db_rows *rows, int row)
     return read;
 }
 
-enum outcome receive_outcome(const struct receive_row *row)
+enum outcome receive_outcome(const struct event_progress *event)
 {
-    if (!row->stored)
+    if (!event->stored)
         return OUTCOME_DUPLICATE;
-    return row->forwarded && row->outcome != OUTCOME_PARKED ? OUTCOME_ACCEPTED : row->outcome;
+    return event->forwarded && event->outcome != OUTCOME_PARKED ? OUTCOME_ACCEPTED : event->outcome;
 }
 
 void item_result(const struct receive_item *item, struct receive_result *result)
 {
-    *result = (struct receive_result){.outcome = receive_outcome(&item->row),
-                                      .other_body = item->row.other_body,
+    *result = (struct receive_result){.outcome = receive_outcome(&item->progress),
+                                      .other_body = item->progress.other_body,
                                       .parked = item->parked};
     if (item->action == ACTION_APPLY) /* other actions may not have read the bindings */
-        result->run = item->row.run;
+        result->run = item->progress.run;
 }

@@ -31,9 +31,9 @@ struct batch {
     const struct db_statement *statements;
     struct db_rows **rows;
     int count;
-    bool often;    /* the statements will come again, with the same texts */
-    int shared;    /* statements of the first transaction; each later one has its own */
-    int committed; /* statements that are committed so far */
+    bool often;         /* the statements will come again, with the same texts */
+    bool shares_commit; /* they are one transaction; otherwise each is its own */
+    int committed;      /* statements that are committed so far */
 };
 
 static struct db_step *add_step(struct round_trip *t, const char *sql,
@@ -124,12 +124,12 @@ static void add_batch(struct round_trip *t, const struct db *db, const struct ba
         bool last = i + 1 == b->count;
         struct db_step *step;
 
-        if (i == 0 || i >= b->shared)
+        if (i == 0 || !b->shares_commit)
             add_begin(t, db, b->limits);
         step = add_step(t, b->statements[i].sql, b->statements[i].params, NULL);
         step->often = b->often && !b->limits->own_plan;
         step->rows = &b->rows[i];
-        if (i + 1 >= b->shared && !b->limits->trial)
+        if ((last || !b->shares_commit) && !b->limits->trial)
             add_commit(t, b->limits->expendable, !last);
     }
 }
@@ -209,8 +209,7 @@ static enum status transact_once(struct db *db, struct batch *b)
     if (status == ST_OK)
         status = db_pipeline(db, t.steps + sent, t.count - sent, &commits);
     discard_rows(&t.gate_rows); /* left over if the round trip failed before the version check */
-    for (; commits > 0; commits--)
-        b->committed = b->committed < b->shared ? b->shared : b->committed + 1;
+    b->committed += b->shares_commit ? commits * b->count : commits;
     if (status == ST_OK)
         return ST_OK;
     for (int i = b->committed; i < b->count; i++)
@@ -235,16 +234,17 @@ static enum status transact(struct db *db, struct batch *b)
 enum status db_batch(struct db *db, const struct db_limits *limits,
                      const struct db_statement *statements, int count, struct db_rows **rows)
 {
-    struct batch b = {limits, statements, rows, count, .often = true, .shared = count};
+    struct batch b = {limits, statements, rows, count, .often = true, .shares_commit = true};
 
     return transact(db, &b);
 }
 
 enum status db_transactions(struct db *db, const struct db_limits *limits,
-                            const struct db_statement *statements, int count, int shared,
+                            const struct db_statement *statements, int count, bool shares_commit,
                             struct db_rows **rows, int *committed)
 {
-    struct batch b = {limits, statements, rows, count, .often = true, .shared = shared};
+    struct batch b = {limits, statements,    rows,
+                      count,  .often = true, .shares_commit = shares_commit};
     enum status status = transact(db, &b);
 
     *committed = b.committed;
@@ -321,7 +321,7 @@ enum status db_query(struct db *db, const char *sql, const struct db_params *par
     struct db_step steps[] = {{.sql = db_output_settings_sql},
                               {.sql = sql, .params = params, .rows = rows}};
     struct db_rows *results[2];
-    struct batch b = {&none, both, results, ARRAY_LEN(both), .shared = ARRAY_LEN(both)};
+    struct batch b = {&none, both, results, ARRAY_LEN(both), .shares_commit = true};
     enum status status;
 
     *rows = NULL;

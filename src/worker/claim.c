@@ -431,9 +431,9 @@ int process_batch(struct db *db, const struct claims *claims, int i, int end, bo
     for (int n = 0; n < count; n++) {
         const struct receive_item *item = &batch[n].item;
 
-        done[n] = item->row.stored;
+        done[n] = item->progress.stored;
         results[n] = (struct work_result){
-            .outcome = item->row.outcome, .parked = item->parked, .run = item->row.run};
+            .outcome = item->progress.outcome, .parked = item->parked, .run = item->progress.run};
         event_release(&batch[n].event);
     }
     free(batch);

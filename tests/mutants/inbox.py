@@ -16,7 +16,7 @@ MUTANTS = {
          ["receive/test_event_keys.py::Recurring::test_spool"]),
         ("a restart of the database loses what is never sent again", [("src/inbox/store.c", "(d->tries < TRIES || last_chance)", "d->tries < TRIES")],
          ["receive/test_failure_responses.py::Answers::test_database_away"]),
-        ("what a batch left out gets 200", [("src/inbox/batch.c", "if (items[i]->row.stored)", "if (true)")],
+        ("what a batch left out gets 200", [("src/inbox/batch.c", "if (items[i]->progress.stored)", "if (true)")],
          ["receive/test_group_commit.py::Together::test_a_bound_function_is_alone"]),
         ("a differing duplicate in a batch is dropped", [("src/inbox/receive.sql", "WHERE w.event_type = excluded.event_type", "WHERE true OR w.event_type = excluded.event_type")],
          ["receive/test_batches.py::Batches::test_same_result_as_single_deliveries"]),

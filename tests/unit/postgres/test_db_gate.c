@@ -44,7 +44,7 @@ Test(db_gate, old_schema_runs_nothing)
     cr_expect_not_null(strstr(db_error(db), "hookonce migrate"), "%s", db_error(db));
     cr_expect_eq(db_query(db, insert_sql, NULL, rows), ST_DB_SCHEMA_OLD);
     cr_expect_eq(db_end(db, db_begin(db, &limits)), ST_DB_SCHEMA_OLD);
-    cr_expect_eq(db_transactions(db, &limits, statements, DB_BATCH_MAX, 0, rows, &committed),
+    cr_expect_eq(db_transactions(db, &limits, statements, DB_BATCH_MAX, false, rows, &committed),
                  ST_DB_SCHEMA_OLD);
     cr_expect_eq(committed, 0);
     cr_expect_eq(test_number(owner, "SELECT count(*) FROM written"), 0);
