@@ -76,7 +76,7 @@ MUTANTS = {
          ["sites/test_tenants.py::Isolation::test_a_tenant_cannot_use_up_a_single_use_signature"]),
     ),
     7: (
-        ("a delivery without work wakes the worker", [("src/inbox/pipeline.c", "row->outcome == OUTCOME_ACCEPTED && (", "(true || ")], ["worker/test_wake.py::Senders::test_only_work_wakes"]),
+        ("a delivery without work wakes the worker", [("src/inbox/pipeline.c", "event->outcome == OUTCOME_ACCEPTED && (", "(true || ")], ["worker/test_wake.py::Senders::test_only_work_wakes"]),
         ("a handler holds the lock of an ordered forward", [("src/inbox/delivery.c", "receipt->ordered |=", "receipt->ordered &=")],
          ["forward/test_ordered_intake.py::OrderedIntake::test_forward_is_committed_before_the_handler"]),
         ("an element that fails holds up its list", [("src/inbox/receive.c", "if (!effect_may_have_failed(status))", "if (receipt->row != ROW_NEW || !effect_may_have_failed(status))")],
