@@ -25,8 +25,8 @@ struct preview {
 };
 
 /* Previews the delivery of an event that has no receipt. A handler's failure is returned. */
-enum status preview_delivery(struct db *db, const struct receipt *receipt,
-                             struct preview *preview) MUST_CHECK;
+enum status preview_request(struct db *db, const struct receipt *receipt,
+                            struct preview *preview) MUST_CHECK;
 
 /* Previews the retry, replay or next attempt of a stored event. conf and endpoint may be NULL. A
  * handler's failure is a result. timeout_ms applies to the handler, and again to reading the rows.

@@ -52,7 +52,7 @@ enum outcome {
     OUTCOME_DUPLICATE, /* the receipt existed, or was processed by someone else */
     OUTCOME_IGNORED,   /* there is no handler: only the receipt is committed */
     OUTCOME_ACCEPTED,  /* the receipt is committed; its effect or a forward is pending */
-    OUTCOME_SPOOLED,   /* no commit is confirmed: the delivery is in the spool */
+    OUTCOME_SPOOLED,   /* no commit is confirmed: the request is in the spool */
     OUTCOME_PARKED     /* no retry can help: the receipt is committed with a review */
 };
 
@@ -65,10 +65,10 @@ struct binding_run {
     int64_t us;           /* the time that the server took; 0: no function ran */
 };
 
-/* The result of a delivery that succeeded. */
+/* The result of a request that succeeded. */
 struct receive_result {
     enum outcome outcome;
-    bool other_body; /* duplicate: the body differs from the first delivery's */
+    bool other_body; /* duplicate: the body differs from the first request's */
     struct binding_run run;
     int elements, duplicates;   /* counted in a body that is a list of events */
     struct park parked;         /* why the event was parked */

@@ -1,20 +1,20 @@
 /* refetch.h: stores a Mollie object that a retry has fetched for a parked receipt. The object gets
- * a receipt of its own, like any delivery, because the roles of db/roles.sql may not change a
+ * a receipt of its own, like any request, because the roles of db/roles.sql may not change a
  * receipt's type. Its state is applied once, even if its id is also posted again. No transaction is
  * open before or after a call. */
 #ifndef HOOKONCE_REFETCH_H
 #define HOOKONCE_REFETCH_H
 
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 
 /* Commits the fetched event as due, with the forwards that the parked receipt lacks, and marks that
- * receipt as processed. Stores no event if a later delivery has already fetched the object. */
+ * receipt as processed. Stores no event if a later request has already fetched the object. */
 enum status refetch_store(struct db *db, const struct db_limits *limits,
                           const struct conf_endpoint *endpoint, const char *parked_id,
                           const struct event *fetched) MUST_CHECK;
 
-/* Returns a row with the key of the receipt that refetch_store wrote for a delivery's object, if
+/* Returns a row with the key of the receipt that refetch_store wrote for a request's object, if
  * the object has not changed since; otherwise no row. The caller frees *rows. */
-enum status refetch_find(struct db *db, const struct delivery *d, struct db_rows **rows) MUST_CHECK;
+enum status refetch_find(struct db *db, const struct request *r, struct db_rows **rows) MUST_CHECK;
 
 #endif

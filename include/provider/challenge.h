@@ -14,7 +14,7 @@
 
 /* Returns whether a request is the validation request of the CloudEvents webhook specification. */
 bool challenge_by_options(const struct http_request *request) MUST_CHECK;
-/* Returns whether a request is an unsigned challenge. A delivery is never mistaken for one. */
+/* Returns whether a request is an unsigned challenge. An event is never mistaken for one. */
 bool challenge_requested(const struct scheme *scheme,
                          const struct http_request *request) MUST_CHECK;
 /* Returns whether a verified request is a challenge. type: the event's, NULL if it has none. */

@@ -1,4 +1,4 @@
-/* credential.h: what an endpoint's key "secret" holds, and how a delivery proves its sender. Both
+/* credential.h: what an endpoint's key "secret" holds, and how a request proves its sender. Both
  * follow from the scheme, and decide how messages name the secret and what a rejection advises.
  * Owns nothing; all texts are constants. */
 #ifndef HOOKONCE_CREDENTIAL_H

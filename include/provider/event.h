@@ -15,7 +15,7 @@
 
 #define EVENT_DEPTH_MAX PAYLOAD_DEPTH_MAX
 #define EVENT_DELIVERY_DIGEST                                                                      \
-    12                     /* leading characters of event.delivery that equal bodies share         \
+    12                     /* leading characters of event.random_id that equal bodies share        \
                             */
 #define EVENT_NAME_MAX 255 /* bytes of an id, a type, an account */
 
@@ -40,7 +40,7 @@ struct event {
     size_t raw_len;
     const char *received; /* unmasked, only for computing digests */
     size_t received_len;
-    char delivery[64];      /* random, for id = delivery; stable when an element is reread */
+    char random_id[64];     /* for id = delivery; stable when an element is reread */
     struct payload payload; /* owns doc and text */
     struct buf id_text, older_text, type_text;
 };

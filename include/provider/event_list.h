@@ -1,4 +1,4 @@
-/* event_list.h: iterates over a delivery that contains a list of events (the member "each" in
+/* event_list.h: iterates over a request that contains a list of events (the member "each" in
  * scheme.h). A list points into the verified body and into the event parsed from the whole body,
  * which must both outlive it. Implemented in event.c. */
 #ifndef HOOKONCE_EVENT_LIST_H
@@ -18,7 +18,7 @@ struct event_list {
     const char *unconverted; /* the same element in payload.unconverted; or NULL */
 };
 
-/* Positions a list before its first element. whole: the result of event_parse. No delivery is
+/* Positions a list before its first element. whole: the result of event_parse. No request is
  * dropped for its shape: only [] has no elements. An object where the array should be is the only
  * element, and with anything else there, the whole body is. A copy of the struct is an independent
  * cursor. */

@@ -6,8 +6,8 @@
 
 #include "provider/scheme.h"
 
-/* Returns whether every delivery of a type (NULL: of any type) may get a new, random id. */
-bool id_per_delivery(const struct scheme *scheme, const char *type) MUST_CHECK;
+/* Returns whether every request of a type (NULL: of any type) may get a new, random id. */
+bool id_per_request(const struct scheme *scheme, const char *type) MUST_CHECK;
 /* Returns whether the signature covers the body and the id, so that a replay is a duplicate. */
 bool id_stops_replay(const struct scheme *scheme) MUST_CHECK;
 /* Returns whether a payload has the provider's unique id, in a scheme that otherwise falls back on
@@ -15,8 +15,8 @@ bool id_stops_replay(const struct scheme *scheme) MUST_CHECK;
 bool id_needs_no_fallback(const struct scheme *scheme, const char *type,
                           const char *payload) MUST_CHECK;
 /* Returns whether the previous id of a type came from headers alone, and so identified one
- * delivery. */
-bool id_named_delivery(const struct scheme *scheme, const char *type) MUST_CHECK;
+ * request. */
+bool id_named_request(const struct scheme *scheme, const char *type) MUST_CHECK;
 /* Returns whether a header tells apart events of a type that had one digest in the former scheme.
  * An equal payload then proves a redelivery only while the provider retries. */
 bool id_splits_digest(const struct scheme *scheme, const char *type) MUST_CHECK;

@@ -9,8 +9,8 @@
 
 #define PROTOCOL_ERROR_MAX 320
 
-/* A verified delivery that is about to be stored. */
-struct protocol_delivery {
+/* A verified request that is about to be stored. */
+struct protocol_request {
     const struct scheme_policy *policy;
     const struct verified *verified;
     bool test; /* has a valid test mark */
@@ -20,7 +20,7 @@ struct protocol_delivery {
 
 /* Replaces the event with one that contains the fetched object, or parks it. ST_PROVIDER_API:
  * Mollie must retry. ST_NOMEM. */
-enum status mollie_fetch(const struct protocol_delivery *d) MUST_CHECK;
+enum status mollie_fetch(const struct protocol_request *r) MUST_CHECK;
 
 /* Returns NULL, or why a configured secret is not a topic. */
 const char *sns_check_topic(const char *secret, size_t len) MUST_CHECK;
@@ -29,7 +29,7 @@ const char *sns_check_topic(const char *secret, size_t len) MUST_CHECK;
 enum status sns_verify(const struct scheme_policy *policy, const struct http_request *request,
                        const char *json, int *position) MUST_CHECK;
 /* Confirms a SubscriptionConfirmation, or parks it. Ignores other events. */
-void sns_confirm(const struct protocol_delivery *d);
+void sns_confirm(const struct protocol_request *r);
 
 /* Returns the Content-Type of a CloudEvent in JSON, or of an array of them. */
 const char *cloudevents_media_type(const char *json);
@@ -39,7 +39,7 @@ const char *cloudevents_media_type(const char *json);
 bool google_play_type(const char *json, struct buf *out) MUST_CHECK;
 /* Checks the notification's app, and parks a message that names none. ST_SIG_CLAIM, with the reason
  * in facts: it is for another app. ST_NOMEM. */
-enum status google_play_check(const struct protocol_delivery *d,
+enum status google_play_check(const struct protocol_request *r,
                               struct scheme_facts *facts) MUST_CHECK;
 
 #endif

@@ -1,4 +1,4 @@
-/* redelivery.h: how a provider's retry of an event may differ from the first delivery. The database
+/* redelivery.h: how a provider's retry of an event may differ from the first request. The database
  * classifies a duplicate's body by these rules (webhook_keep_variant). Owns nothing. */
 #ifndef HOOKONCE_REDELIVERY_H
 #define HOOKONCE_REDELIVERY_H
@@ -10,7 +10,7 @@
  * hold the signature, its time and its nonce. ambiguous_key: a purged receipt may be another
  * event's. */
 void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct buf *out);
-/* Writes what all delivery attempts of an event have in common into an empty buffer: its compact
+/* Writes what all request attempts of an event have in common into an empty buffer: its compact
  * JSON without those members. The result is hashed into stored keys, so it must never change. */
 void redelivery_content(const struct scheme *scheme, const char *json, struct buf *out);
 /* The same, for a caller that knows whether json is one element of a list or a whole body. The

@@ -67,7 +67,7 @@ enum scheme_protocol {
     PROTOCOL_APPLE
 };
 
-/* Response bodies for an accepted delivery, for providers that interpret the body. */
+/* Response bodies for an accepted request, for providers that interpret the body. */
 #define REPLY_EMPTY "" /* the provider would display a body, or run it as a command */
 #define REPLY_TWIML "<Response/>"
 
@@ -183,7 +183,7 @@ struct scheme {
     const struct scheme *former;
     struct scheme_place type[SCHEME_PLACES];
     bool unique_id; /* the provider promises that no two events share an id */
-    /* Members of an event that differ between delivery attempts, as paths separated by spaces:
+    /* Members of an event that differ between request attempts, as paths separated by spaces:
      * "retryCount meta.attempt". NULL: none. */
     const char *retry_changes;
     bool lists;       /* the body may be an array, which is stored as one event */
@@ -207,7 +207,7 @@ struct scheme {
     /* Defaults for the configuration keys "max_body", "wants_401" and "reply". */
     size_t body_max;   /* the longest body from the provider, in bytes; 0: less than 1M */
     bool wants_401;    /* respond to an invalid signature with 401, not 400 */
-    const char *reply; /* the response body for an accepted delivery; NULL: the outcome */
+    const char *reply; /* the response body for an accepted request; NULL: the outcome */
 
     /* The signature keys that a configuration may set for the provider, ending with NULL; or
      * NULL. */
@@ -226,7 +226,7 @@ struct scheme {
     const struct scheme *next_variant; /* another way in which the provider signs */
 };
 
-/* How the deliveries of one endpoint are verified. */
+/* How the requests of one endpoint are verified. */
 struct scheme_policy {
     const struct scheme *scheme;
     struct secrets secrets;          /* trimmed texts; owned */

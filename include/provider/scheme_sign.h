@@ -52,7 +52,7 @@ enum status scheme_sign(const struct scheme_signing *s, struct buf *url,
 /* Appends the first secret as a provider sends it, after a prefix such as Bearer. */
 void scheme_token(const struct scheme_signing *s, struct buf *out);
 
-/* Returns whether hookonce can sign a new delivery for the policy. The scheme must use an HMAC or a
+/* Returns whether hookonce can sign a new request for the policy. The scheme must use an HMAC or a
  * plain secret, must keep its signature and signed fields out of the body, and must not sign
  * additional headers or query parameters. */
 bool scheme_can_sign(const struct scheme_policy *policy) MUST_CHECK;

@@ -1,4 +1,4 @@
-/* unreadable.h: the reasons for which a delivery is parked before any handler can run. Receipts
+/* unreadable.h: the reasons for which a request is parked before any handler can run. Receipts
  * store them as park_reason. They are codes: a retry finds the failed step by them, also in the
  * receipts of earlier releases, so they never change. Each needs a row in unreadable.c. */
 #ifndef HOOKONCE_UNREADABLE_H
@@ -21,7 +21,7 @@
 #define UNREADABLE_SNS_FAILED                                                                      \
     "confirmation failed: open the event's SubscribeURL, then skip the event"
 
-/* The step of a delivery that failed. */
+/* The step of a request that failed. */
 enum failed_step {
     STEP_HANDLER, /* none of the following */
     STEP_READ,    /* the body itself is at fault, so no retry can succeed */

@@ -1,6 +1,6 @@
 /* respond.h: the responder, which turns each request into one response and one log line.
  *
- * No delivery reaches the database before its signature is verified, and none gets a 2xx response
+ * No request reaches the database before its signature is verified, and none gets a 2xx response
  * before it is committed or flushed to the spool. An invalid configuration or a database that is
  * down causes an error response, and never ends the process. A responder owns its sites and their
  * database sessions (sites.h). No transaction is open between two calls. */
@@ -33,7 +33,7 @@ extern const struct http_assistants responder_assistants;
 void responder_handle(struct responder *responder, struct http_request *request,
                       struct http_reply *reply);
 /* Likewise, but checks no signature: for an event that this process has fetched from the provider's
- * API. arrived_us: when the event would have arrived, as for delivery_note_arrival; 0: unknown. */
+ * API. arrived_us: when the event would have arrived, as for request_note_arrival; 0: unknown. */
 void responder_recover(struct responder *responder, struct http_request *request,
                        int64_t arrived_us, struct http_reply *reply);
 

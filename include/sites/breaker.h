@@ -14,7 +14,7 @@
 #include "sites/circuit.h"
 #include "sites/sites.h"
 
-struct delivery;
+struct request;
 
 enum breaker_use {
     BREAKER_DELIVERY,    /* may be denied */
@@ -22,7 +22,7 @@ enum breaker_use {
     BREAKER_LAST_CHANCE, /* the event is lost unless it is stored now: never denied */
     BREAKER_BATCH,       /* denied while a circuit is open */
     BREAKER_CHECK,       /* a health check: never denied, and changes no circuit */
-    BREAKER_BACKGROUND   /* may be denied; its success proves nothing about deliveries */
+    BREAKER_BACKGROUND   /* may be denied; its success proves nothing about requests */
 };
 
 struct breaker {
@@ -40,9 +40,9 @@ struct breaker {
 };
 
 /* Returns whether the site's session may be used, and reserves its connection. If not, b->last says
- * why, and breaker_leave must not follow. d: NULL unless the attempt stores one delivery. */
+ * why, and breaker_leave must not follow. r: NULL unless the attempt stores one request. */
 bool breaker_enter(struct breaker *b, struct site *site, enum breaker_use use,
-                   const struct delivery *d) MUST_CHECK;
+                   const struct request *r) MUST_CHECK;
 /* Records how the attempt ended. handler_error: why a stored event was left to a worker, or "". */
 void breaker_leave(struct breaker *b, enum status status, const char *handler_error);
 /* Ends an attempt that says nothing about the database. */
@@ -51,9 +51,9 @@ void breaker_cancel(struct breaker *b);
 /* Returns whether a failed transaction may be retried. *pause: whether to sleep before that. */
 bool breaker_allows_retry(struct breaker *b, bool *pause) MUST_CHECK;
 
-/* Returns whether the last attempt for the delivery's event type hung, in any process. */
-bool breaker_suspects(const struct site *site, const struct delivery *d) MUST_CHECK;
-/* Returns whether this process's last delivery for the site failed while the pool serves other
+/* Returns whether the last attempt for the request's event type hung, in any process. */
+bool breaker_suspects(const struct site *site, const struct request *r) MUST_CHECK;
+/* Returns whether this process's last request for the site failed while the pool serves other
  * sites too: optional work should be left out. */
 bool breaker_is_wary(const struct site *site) MUST_CHECK;
 

@@ -26,7 +26,7 @@ struct circuit_failure {
     enum circuit_fault fault;
     enum status status;
     uint64_t cause; /* repeated failures with the same cause count once; 0: each counts */
-    int64_t at;     /* pool_now of the last failed delivery; 0 for background work */
+    int64_t at;     /* pool_now of the last failed request; 0 for background work */
     char error[CIRCUIT_ERROR_MAX];
 };
 

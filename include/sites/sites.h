@@ -38,7 +38,7 @@ struct site {
     struct outdated outdated;
 
     /* The work after a response (main/drain.h). */
-    bool drain_requested;   /* by any request but a rejected delivery */
+    bool drain_requested;   /* by any request that is not rejected */
     bool healthz_requested; /* so cron may rely on this work */
     bool awaits_drainer;    /* the site is in the queue of main/drainers.c */
     unsigned generation;    /* changes whenever conf does */

@@ -1,4 +1,4 @@
-/* spool.h: the directory that holds verified deliveries while the database cannot store them.
+/* spool.h: the directory that holds verified requests while the database cannot store them.
  * Replay trusts the files, so the directory must be private to the user, and no link is followed.
  * Knows nothing of a file's content (spool_record.h) or of the database (spool_replay.h).
  * A struct spool owns its descriptors; spool_close must follow spool_open in any case. Functions

@@ -1,4 +1,4 @@
-/* spool_record.h: the content of a spool file: a delivery's parsed events, exactly as the database
+/* spool_record.h: the content of a spool file: a request's parsed events, exactly as the database
  * would have received them, so with the same keys and without signatures or secrets.
  *
  *   file   "hookonce-spool 1\n" provider endpoint arrival context is_list count event...
@@ -12,7 +12,7 @@
 #ifndef HOOKONCE_SPOOL_RECORD_H
 #define HOOKONCE_SPOOL_RECORD_H
 
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 
 struct spool_record {
     const char *site; /* NULL: not named */
@@ -32,14 +32,15 @@ enum spool_parse {
     RECORD_NOMEM
 };
 
-/* Writes a delivery into the empty buffer out. ST_TOO_LARGE, ST_NOMEM, ST_INTERNAL. */
-enum status spool_record_format(const struct delivery *d, const char *site, int64_t arrived_us,
+/* Writes a request into the empty buffer out. ST_TOO_LARGE, ST_NOMEM, ST_INTERNAL. */
+enum status spool_record_format(const struct request *r, const char *site, int64_t arrived_us,
                                 struct buf *out) MUST_CHECK;
 /* Parses a file. spool_record_release must follow in any case. */
-enum spool_parse spool_record_parse(const struct buf *content, struct spool_record *r) MUST_CHECK;
-/* Fills a delivery whose endpoint is set; r must outlive it. Statuses as of event_restore. */
-enum status spool_record_restore(struct spool_record *r, struct delivery *d) MUST_CHECK;
-void spool_record_release(struct spool_record *r);
+enum spool_parse spool_record_parse(const struct buf *content,
+                                    struct spool_record *record) MUST_CHECK;
+/* Fills a request whose endpoint is set; record must outlive it. Statuses as of event_restore. */
+enum status spool_record_restore(struct spool_record *record, struct request *r) MUST_CHECK;
+void spool_record_release(struct spool_record *record);
 
 /* Describes a file without replaying it: copies the endpoint's name, and returns the number of
  * events; "" and 0 for an unreadable file. */

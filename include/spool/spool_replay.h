@@ -1,4 +1,4 @@
-/* spool_replay.h: stores spooled deliveries in the database, oldest first. A file is removed only
+/* spool_replay.h: stores spooled requests in the database, oldest first. A file is removed only
  * after COMMIT; a crash in between causes a duplicate, which the receipt's key absorbs. One process
  * replays at a time. No transaction is open on entry or return; the session's deadline is kept.
  * Without a spool, or with an empty one, the database is not touched. Failures are logged. */

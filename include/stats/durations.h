@@ -24,7 +24,7 @@ struct duration_bucket {
 
 /* Returns the index of the bucket that a response time belongs to. */
 int duration_index(int64_t ms);
-/* Returns the response time from which a delivery counts as slow. */
+/* Returns the response time from which a request counts as slow. */
 int duration_slow_ms(const struct conf_endpoint *endpoint);
 
 /* Adds responses to their bucket in a list of struct duration_bucket. */

@@ -12,7 +12,7 @@ struct record_list {
 };
 
 /* Appends a copy of a record of size bytes. Without memory the record is dropped: statistics must
- * never make a delivery fail. */
+ * never make a request fail. */
 void record_list_append(struct record_list *list, const void *record, size_t size);
 /* Frees the records, and leaves the list empty. */
 void record_list_release(struct record_list *list);

@@ -66,7 +66,7 @@ struct response_counts {
 /* Counts responses. Each record in the other three collectors must belong to a response that is
  * counted here, because only unwritten responses make a write due. */
 void response_counts_add(struct response_counts *counts, const struct response_count *more);
-/* Counts failed deliveries of an event, in a list of struct failed_event. */
+/* Counts failed requests of an event, in a list of struct failed_event. */
 void failed_events_add(struct record_list *events, const struct failed_event *more);
 /* Returns the time of the last failure, in milliseconds since 1970. */
 int64_t failed_event_ms(const struct failed_event *event);

@@ -32,7 +32,7 @@ static enum status read_written(struct db *db, const struct db_rows *counts,
     return status;
 }
 
-enum status preview_delivery(struct db *db, const struct receipt *receipt, struct preview *preview)
+enum status preview_request(struct db *db, const struct receipt *receipt, struct preview *preview)
 {
     struct receive_result result;
     struct db_rows *counts;

@@ -24,7 +24,7 @@
 static enum status try_event(struct db *db, const struct receipt *receipt, bool json)
 {
     struct preview preview;
-    enum status status = preview_delivery(db, receipt, &preview);
+    enum status status = preview_request(db, receipt, &preview);
 
     if (status == ST_OK && json) {
         status = preview_print_json(&preview);

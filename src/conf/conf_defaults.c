@@ -40,7 +40,7 @@ static int default_tolerance(const struct conf_endpoint *e)
 {
     int standard = scheme_tolerance(e->policy.scheme), wide = last_retry(&e->retry);
 
-    if (!may_resend_signature(e) || id_per_delivery(e->policy.scheme, NULL))
+    if (!may_resend_signature(e) || id_per_request(e->policy.scheme, NULL))
         return standard;
     return wide > CONF_TOLERANCE_MAX ? CONF_TOLERANCE_MAX : wide;
 }
@@ -81,7 +81,7 @@ static void apply_retry_defaults(struct conf_endpoint *e)
         e->policy.tolerance = default_tolerance(e);
     e->policy.single_use = may_resend_signature(e) &&
                            e->policy.tolerance > scheme_tolerance(scheme) &&
-                           !id_stops_replay(scheme) && !id_per_delivery(scheme, NULL);
+                           !id_stops_replay(scheme) && !id_per_request(scheme, NULL);
     if (e->mode == MODE_UNSET)
         e->mode = default_mode(e);
     if (conf_recurs(e, NULL))

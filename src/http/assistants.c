@@ -54,8 +54,8 @@ static bool start_assistant(void (*work)(void))
     return pid > 0;
 }
 
-/* An assistant that the database refuses claims nothing, so it fails no delivery. The request names
- * its database only once it is read; until then, the batch's is the best guess. */
+/* An assistant that the database refuses claims nothing, so no request fails through it. A request
+ * names its database only once it is read; until then, the batch's is the best guess. */
 static void assist_with_next(void)
 {
     const struct http_handler *handler = backlog.handler;

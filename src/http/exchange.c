@@ -213,7 +213,7 @@ void exchange_log(struct exchange *x)
 }
 
 /* Sends log lines, the response and the end of the request in one write, because each write would
- * wake the web server. Ignores a peer that is gone: the delivery will come again. */
+ * wake the web server. Ignores a peer that is gone: the request will come again. */
 static void send_response(struct fcgi_exchange *w, const struct buf *response)
 {
     int fd = w->fcgi.ipcFd;

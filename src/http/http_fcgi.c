@@ -1,7 +1,7 @@
 /* Serves requests from a FastCGI socket.
  *
- * After an outage many deliveries arrive at once. COMMIT is most of a delivery's cost, and several
- * deliveries can share one. So before the first request is stored, those that are already waiting
+ * After an outage many requests arrive at once. COMMIT is most of a request's cost, and several
+ * requests can share one. So before the first request is stored, those that are already waiting
  * are gathered into a batch with it. A request that has not arrived completely, or that is for
  * another site, is served after the batch. If the batch turns slow, assistants.h takes over. */
 #include "assistants.h"

@@ -1,10 +1,10 @@
-/* Round trips, statements and commits are most of what a delivery costs, and after an outage many
- * deliveries arrive at once. A batch puts them into as few statements as it can, and sends those in
- * one round trip. If a statement fails, each of its deliveries gets one of its own, so a failure
- * harms no other delivery. A batch that turns slow is given up.
+/* Round trips, statements and commits are most of what a request costs, and after an outage many
+ * requests arrive at once. A batch puts them into as few statements as it can, and sends those in
+ * one round trip. If a statement fails, each of its requests gets one of its own, so a failure
+ * harms no other request. A batch that turns slow is given up.
  *
  * Each statement is a transaction. It locks all its receipts in key order, and then the objects of
- * its events in the order of their ids, so batches, lists and single deliveries cannot deadlock. */
+ * its events in the order of their ids, so batches, lists and single requests cannot deadlock. */
 #include "inbox/batch.h"
 
 #include "common/clock.h"
@@ -19,14 +19,14 @@
 
 enum {
     BATCH_MS = 1500,    /* for all round trips of a batch */
-    BUDGET_SHARE = 3,   /* and at most this fraction of a delivery's time */
+    BUDGET_SHARE = 3,   /* and at most this fraction of a request's time */
     STATEMENT_MS = 500, /* a slower event is stored alone, with more time */
     UNTRIED_ROOM = 2,   /* until it is known that no function replaces the handler in C */
     STORM = 16,         /* after so many consecutive duplicates, more are expected */
 };
 
 struct batch_item {
-    struct delivery *delivery;
+    struct request *request;
     struct plan plan;
     struct type_record *type; /* NULL: no handler runs */
     const char *object;       /* the id of the object that its handler locks, or "" */
@@ -35,25 +35,25 @@ struct batch_item {
     struct receive_item item;
 };
 
-/* Returns whether the delivery needs no query besides its statement, and then its plan. */
-static bool plan_batched(const struct delivery *d, struct plan *plan)
+/* Returns whether the request needs no query besides its statement, and then its plan. */
+static bool plan_batched(const struct request *r, struct plan *plan)
 {
-    if (d->elements.get != NULL || d->event.unreadable != NULL ||
-        receipt_key_is_missing(&d->event) || d->signature.digest_len > 0 ||
-        receipt_key_needs_query(d) || text_receipt_may_exist(d))
+    if (r->elements.get != NULL || r->event.unreadable != NULL ||
+        receipt_key_is_missing(&r->event) || r->signature.digest_len > 0 ||
+        receipt_key_needs_query(r) || text_receipt_may_exist(r))
         return false;
-    *plan = plan_event(d, &d->event, clock_ms() + BATCH_MS);
+    *plan = plan_event(r, &r->event, clock_ms() + BATCH_MS);
     return true;
 }
 
-int batch_room(struct store_state *state, const struct delivery *d)
+int batch_room(struct store_state *state, const struct request *r)
 {
     const struct type_record *type;
     struct plan plan;
 
-    if (!plan_batched(d, &plan))
+    if (!plan_batched(r, &plan))
         return 1;
-    type = plan_history(&plan, state, d);
+    type = plan_history(&plan, state, r);
     if (type == NULL || type->binding == BINDING_NONE)
         return DB_BATCH_MAX;
     if (type_history_is_bound(type))
@@ -61,20 +61,20 @@ int batch_room(struct store_state *state, const struct delivery *d)
     return type_history_is_new(type) && plan.handler != NULL ? UNTRIED_ROOM : 1;
 }
 
-/* Returns whether the delivery can be in a batch, and then fills b. */
-static bool describe(struct store_state *state, struct delivery *d, struct batch_item *b)
+/* Returns whether the request can be in a batch, and then fills b. */
+static bool describe(struct store_state *state, struct request *r, struct batch_item *b)
 {
     struct receipt receipt;
     bool locks_object;
 
-    if (!plan_batched(d, &b->plan) || delivery_receipt(d, &receipt) != ST_OK)
+    if (!plan_batched(r, &b->plan) || request_receipt(r, &receipt) != ST_OK)
         return false;
     plan_item(&b->plan, &receipt, &b->item);
-    b->delivery = d;
-    b->type = plan_history(&b->plan, state, d);
+    b->request = r;
+    b->type = plan_history(&b->plan, state, r);
     locks_object =
         b->type != NULL && (b->plan.handler != NULL || b->type->binding == BINDING_SHARED);
-    b->object = locks_object ? pipeline_object(&d->event) : "";
+    b->object = locks_object ? pipeline_object(&r->event) : "";
     return true;
 }
 
@@ -133,26 +133,26 @@ static struct db_limits limits_of(struct batch_item *const *all, int count)
     struct db_limits limits = {.statement_ms = BATCH_MS};
 
     for (int i = 0; i < count; i++) {
-        const struct delivery *d = all[i]->delivery;
-        bool copy = strcmp(d->event.id, all[0]->delivery->event.id) == 0;
+        const struct request *r = all[i]->request;
+        bool copy = strcmp(r->event.id, all[0]->request->event.id) == 0;
         int most = copy && !all[i]->may_be_slow ? BATCH_MS : STATEMENT_MS;
 
-        if (all[i]->plan.mode == PLAN_AUTO && d->endpoint->deadline_ms < most)
-            most = d->endpoint->deadline_ms;
+        if (all[i]->plan.mode == PLAN_AUTO && r->endpoint->deadline_ms < most)
+            most = r->endpoint->deadline_ms;
         if (most < limits.statement_ms)
             limits.statement_ms = most;
     }
     return limits;
 }
 
-/* Returns the clock_ms at which the batch ends. It may use only a share of any delivery's time,
- * because a delivery that it does not commit starts again. */
+/* Returns the clock_ms at which the batch ends. It may use only a share of any request's time,
+ * because a request that it does not commit starts again. */
 static int64_t deadline_of(struct batch_item *const *all, int count)
 {
     int ms = BATCH_MS;
 
     for (int i = 0; i < count; i++) {
-        int share = all[i]->delivery->endpoint->budget_ms / BUDGET_SHARE;
+        int share = all[i]->request->endpoint->budget_ms / BUDGET_SHARE;
 
         if (share < ms)
             ms = share;
@@ -162,9 +162,9 @@ static int64_t deadline_of(struct batch_item *const *all, int count)
 
 static void mark_stored(const struct batch_item *b)
 {
-    b->delivery->stored = true;
-    b->delivery->tries = 1;
-    item_result(&b->item, &b->delivery->result);
+    b->request->stored = true;
+    b->request->tries = 1;
+    item_result(&b->item, &b->request->result);
 }
 
 /* Runs one round trip. *committed counts the items before the transaction that failed. */
@@ -252,16 +252,16 @@ static bool store_items(struct db *db, const struct store_state *state, struct b
     if (state->duplicates == STORM && !count_duplicates(db, all, count))
         return false;
     for (int i = 0; i < count; i++) {
-        if (!all[i]->delivery->stored && prepare(all[i]))
+        if (!all[i]->request->stored && prepare(all[i]))
             all[n++] = all[i];
     }
     form_statements(all, n);
     return n < 2 || commit_all(db, all, n);
 }
 
-void batch_note_result(struct store_state *state, const struct delivery *d)
+void batch_note_result(struct store_state *state, const struct request *r)
 {
-    if (d->reply->status != ST_OK || d->result.outcome != OUTCOME_DUPLICATE || d->result.other_body)
+    if (r->reply->status != ST_OK || r->result.outcome != OUTCOME_DUPLICATE || r->result.other_body)
         state->duplicates = 0;
     else if (state->duplicates < STORM)
         state->duplicates++;
@@ -272,7 +272,7 @@ bool batch_helps(const struct store_state *state, int count)
     return count > 1 || state->duplicates == STORM;
 }
 
-bool batch_store(struct db *db, struct store_state *state, struct delivery *const *all, int count)
+bool batch_store(struct db *db, struct store_state *state, struct request *const *all, int count)
 {
     struct batch_item *items = calloc((size_t)count, sizeof(*items));
     struct batch_item *order[DB_BATCH_MAX] = {NULL};

@@ -1,4 +1,4 @@
-/* duplicates.h: counts deliveries of events that have a receipt (redelivery.sql). Never inserts a
+/* duplicates.h: counts requests of events that have a receipt (redelivery.sql). Never inserts a
  * receipt or runs an effect. Sessions are as in receive.h. */
 #ifndef HOOKONCE_DUPLICATES_H
 #define HOOKONCE_DUPLICATES_H
@@ -15,7 +15,7 @@ void duplicates_add(struct db_arrays *events, const struct receipt *receipt, int
 
 /* Counts those events that have a receipt, under their own id or their older one, and keeps
  * differing bodies. Marks each of them as stored in results, which has an entry for each position.
- * common: what their receipts share. must_write: the delivery has committed nothing yet. */
+ * common: what their receipts share. must_write: the request has committed nothing yet. */
 enum status duplicates_commit(struct db *db, int statement_ms, const struct receipt *common,
                               struct db_arrays *events, bool must_write,
                               struct event_progress *results) MUST_CHECK;

@@ -32,7 +32,7 @@ struct parsed {
 
 struct list_job {
     struct db *db;
-    struct delivery *delivery;
+    struct request *request;
     struct receipt common;
     int count;
     struct event_progress *elements; /* what has become of each */
@@ -48,14 +48,14 @@ struct list_job {
 /* event_release must follow. */
 static enum status parse_element(const struct list_job *job, int index, struct parsed *p)
 {
-    const struct delivery *d = job->delivery;
-    enum status status = d->elements.get(d->elements.self, index, &p->event);
+    const struct request *r = job->request;
+    enum status status = r->elements.get(r->elements.self, index, &p->event);
 
     if (status != ST_OK)
         return status;
-    receipt_key_apply(d, index, &p->event);
+    receipt_key_apply(r, index, &p->event);
     p->element = &job->elements[index];
-    p->plan = plan_event(d, &p->event, db_deadline(job->db));
+    p->plan = plan_event(r, &p->event, db_deadline(job->db));
     plan_item(&p->plan, &job->common, &p->item);
     p->item.receipt.event = &p->event;
     return ST_OK;
@@ -104,7 +104,7 @@ static enum status add_element(struct list_job *job, int index, bool again, stru
     if (status == ST_OK) {
         statement_add(list, &p->item, index + 1);
         if (item_parks(&p->item))
-            job->delivery->result.parked = p->item.parked;
+            job->request->result.parked = p->item.parked;
     }
     event_release(&p->event);
     return status;
@@ -117,7 +117,7 @@ static void allow_time_for(struct list_job *job, size_t elements)
         elements / ELEMENTS_PER_MS + job->bytes / BYTES_PER_MS + contexts / CONTEXT_BYTES_PER_MS;
     int64_t needed = clock_ms() + (int64_t)ms;
 
-    if (needed > db_deadline(job->db) && !job->delivery->spoolable)
+    if (needed > db_deadline(job->db) && !job->request->spoolable)
         db_until(job->db, needed);
 }
 
@@ -234,7 +234,7 @@ static enum status commit_receipts(struct list_job *job)
 static void note_applied(struct list_job *job, struct event_progress *e,
                          const struct receive_result *one)
 {
-    struct receive_result *whole = &job->delivery->result;
+    struct receive_result *whole = &job->request->result;
 
     e->awaits_attempt = false;
     if (one->outcome != OUTCOME_DUPLICATE) /* else a worker took the receipt first */
@@ -245,7 +245,7 @@ static void note_applied(struct list_job *job, struct event_progress *e,
         whole->parked = one->parked;
 }
 
-/* Applies an element as a single delivery is applied. Returns false if the list must stop. */
+/* Applies an element as a single request is applied. Returns false if the list must stop. */
 static bool apply_alone(struct list_job *job, struct parsed *p)
 {
     int limit_ms = clock_left(job->until);
@@ -306,7 +306,7 @@ static void apply_elements(struct list_job *job)
     int size = 1;
 
     job->common.row = ROW_UNCLAIMED;
-    job->until = clock_ms() + plan_effect_ms(job->delivery, db_deadline(job->db));
+    job->until = clock_ms() + plan_effect_ms(job->request, db_deadline(job->db));
     for (int i = 0; i < job->count && clock_left(job->until) > 0; i++) {
         int64_t began = clock_ms(), fit;
         int done;
@@ -337,21 +337,21 @@ static void count_outcome(struct receive_result *result, const struct event_prog
     result->other_body |= e->other_body;
 }
 
-enum status list_store(struct db *db, struct delivery *d, const struct receipt *common)
+enum status list_store(struct db *db, struct request *r, const struct receipt *common)
 {
     struct list_job *job;
     enum status status = ST_NOMEM;
 
-    d->result = (struct receive_result){.outcome = OUTCOME_IGNORED};
-    if (d->elements.count == 0)
+    r->result = (struct receive_result){.outcome = OUTCOME_IGNORED};
+    if (r->elements.count == 0)
         return ST_OK; /* some providers test the URL with an empty list */
     job = calloc(1, sizeof(*job));
     if (job == NULL)
         return ST_NOMEM;
     job->db = db;
-    job->delivery = d;
+    job->request = r;
     job->common = *common;
-    job->count = d->elements.count;
+    job->count = r->elements.count;
     job->unidentified = -1;
     job->elements = calloc((size_t)job->count, sizeof(struct event_progress));
     job->keys = calloc((size_t)job->count, sizeof(struct event_key));
@@ -361,7 +361,7 @@ enum status list_store(struct db *db, struct delivery *d, const struct receipt *
     if (status == ST_OK)
         apply_elements(job);
     for (int i = 0; status == ST_OK && i < job->count; i++)
-        count_outcome(&d->result, &job->elements[i]);
+        count_outcome(&r->result, &job->elements[i]);
     buf_release(&job->ids);
     free(job->keys);
     free(job->elements);

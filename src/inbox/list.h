@@ -1,16 +1,16 @@
-/* list.h: stores a delivery whose body is a list of events. Each element has its own receipt, so an
+/* list.h: stores a request whose body is a list of events. Each element has its own receipt, so an
  * event that returns in another list is a duplicate. Sessions are as in receive.h. */
 #ifndef HOOKONCE_LIST_H
 #define HOOKONCE_LIST_H
 
 #include "common/compiler.h"
 #include "common/status.h"
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 #include "postgres/db.h"
 
 /* Commits all receipts; the status says whether that succeeded. Then applies the events in order,
  * each in its own transaction, while time remains, and leaves the others to a worker. common: what
  * the receipts share. */
-enum status list_store(struct db *db, struct delivery *d, const struct receipt *common) MUST_CHECK;
+enum status list_store(struct db *db, struct request *r, const struct receipt *common) MUST_CHECK;
 
 #endif

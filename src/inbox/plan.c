@@ -6,38 +6,38 @@
 enum { EFFECT_MS = 100 }; /* with less time, the effect is left to a worker */
 
 /* After two lost sessions the effect is left to a worker: it may be what crashes the server. */
-int plan_effect_ms(const struct delivery *d, int64_t deadline)
+int plan_effect_ms(const struct request *r, int64_t deadline)
 {
-    int limit = clock_left(deadline) - conf_record_ms(d->endpoint);
+    int limit = clock_left(deadline) - conf_record_ms(r->endpoint);
 
-    if (limit > d->endpoint->deadline_ms)
-        limit = d->endpoint->deadline_ms;
-    if ((d->limits != NULL && d->limits->defers) || d->losses > 1 ||
-        d->endpoint->mode == MODE_ASYNC)
+    if (limit > r->endpoint->deadline_ms)
+        limit = r->endpoint->deadline_ms;
+    if ((r->limits != NULL && r->limits->defers) || r->losses > 1 ||
+        r->endpoint->mode == MODE_ASYNC)
         return 0;
     return limit < EFFECT_MS ? 0 : limit;
 }
 
-struct plan plan_event(const struct delivery *d, const struct event *event, int64_t deadline)
+struct plan plan_event(const struct request *r, const struct event *event, int64_t deadline)
 {
-    const struct handler *handler = event_handler(d->endpoint, event);
-    const char *filtered = event_filter(d->endpoint, event);
-    int limit_ms = plan_effect_ms(d, deadline);
+    const struct handler *handler = event_handler(r->endpoint, event);
+    const char *filtered = event_filter(r->endpoint, event);
+    int limit_ms = plan_effect_ms(r, deadline);
 
     if (event->unreadable != NULL) /* no handler may see it; item_prepare parks it */
         return (struct plan){.mode = PLAN_ASYNC};
     if (filtered != NULL)
         return (struct plan){.mode = PLAN_FILTERED, .why = filtered};
-    if (d->endpoint->mode == MODE_SYNC && !d->replayed)
+    if (r->endpoint->mode == MODE_SYNC && !r->replayed)
         return (struct plan){.mode = PLAN_SYNC, .handler = handler};
     return (struct plan){limit_ms > 0 ? PLAN_AUTO : PLAN_ASYNC, handler, NULL, limit_ms};
 }
 
 struct type_record *plan_history(const struct plan *plan, struct store_state *state,
-                                 const struct delivery *d)
+                                 const struct request *r)
 {
     return plan_applies(plan)
-               ? type_history_find(&state->types, d->endpoint->section, d->event.type)
+               ? type_history_find(&state->types, r->endpoint->section, r->event.type)
                : NULL;
 }
 

@@ -1,9 +1,9 @@
-/* plan.h: decides what is committed for an event before the response. Single deliveries, batches,
+/* plan.h: decides what is committed for an event before the response. Single requests, batches,
  * lists and spool replays all ask here; no other code interprets the endpoint's mode. */
 #ifndef HOOKONCE_PLAN_H
 #define HOOKONCE_PLAN_H
 
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 #include "inbox/statement.h"
 #include "inbox/store_state.h"
 
@@ -22,7 +22,7 @@ struct plan {
 };
 
 /* deadline: clock_ms by which the database work must end. */
-struct plan plan_event(const struct delivery *d, const struct event *event, int64_t deadline);
+struct plan plan_event(const struct request *r, const struct event *event, int64_t deadline);
 
 /* Returns whether the plan runs a handler, if there is one. */
 static inline bool plan_applies(const struct plan *plan)
@@ -30,12 +30,12 @@ static inline bool plan_applies(const struct plan *plan)
     return plan->mode == PLAN_SYNC || plan->mode == PLAN_AUTO;
 }
 
-/* Returns the milliseconds that a delivery's effects may take from now on; 0: none. */
-int plan_effect_ms(const struct delivery *d, int64_t deadline);
+/* Returns the milliseconds that a request's effects may take from now on; 0: none. */
+int plan_effect_ms(const struct request *r, int64_t deadline);
 
-/* Returns the history of the delivery's type; NULL if the plan runs no handler. */
+/* Returns the history of the request's type; NULL if the plan runs no handler. */
 struct type_record *plan_history(const struct plan *plan, struct store_state *state,
-                                 const struct delivery *d);
+                                 const struct request *r);
 
 /* Describes the planned statement, for a batch or a list. */
 void plan_item(const struct plan *plan, const struct receipt *receipt, struct receive_item *item);

@@ -35,21 +35,21 @@ static void add_member(const char *name, const char *text, struct buf *out)
     jsonquote(text, strlen(text), out);
 }
 
-static void add_event(const struct delivery *d, int i, const struct event *event, struct buf *out)
+static void add_event(const struct request *r, int i, const struct event *event, struct buf *out)
 {
-    const struct scheme *scheme = d->endpoint->policy.scheme;
-    bool recurs = event_recurs(d->endpoint, event);
+    const struct scheme *scheme = r->endpoint->policy.scheme;
+    bool recurs = event_recurs(r->endpoint, event);
 
-    if (!needs_lookup(d->endpoint, event))
+    if (!needs_lookup(r->endpoint, event))
         return;
     buf_format(out, "%c{\"n\":%d,\"recurs\":%d", out->len == 0 ? '[' : ',', i, recurs);
     add_member("id", event->id, out);
     if (event->older_id != NULL) {
-        bool unique = id_named_delivery(scheme, event->type) && has_previous_id(d->endpoint);
+        bool unique = id_named_request(scheme, event->type) && has_previous_id(r->endpoint);
 
         buf_format(out, ",\"previous_expires\":%d",
                    !unique && (recurs || id_splits_digest(scheme, event->type) ||
-                               id_per_delivery(scheme, event->type)));
+                               id_per_request(scheme, event->type)));
         add_member("previous", event->older_id, out);
         add_member("type", event->type, out);
         add_member("body", event->text, out);
@@ -60,68 +60,68 @@ static void add_event(const struct delivery *d, int i, const struct event *event
 /* Compares an event with a purged receipt under its previous id. If that is ambiguous, it is a
  * duplicate whose body is kept for review: applying it could double it, and dropping it could lose
  * it. */
-static enum status compare_purged(struct delivery *d, int row, bool *same)
+static enum status compare_purged(struct request *r, int row, bool *same)
 {
-    const struct db_rows *rows = d->key_rows;
+    const struct db_rows *rows = r->key_rows;
     enum id_match match = ID_SAME;
     enum status status = ST_OK;
 
     if (!db_true(rows, row, SAME_DIGEST))
-        status = id_match_purged(d->endpoint->policy.scheme, db_value(rows, row, TYPE),
+        status = id_match_purged(r->endpoint->policy.scheme, db_value(rows, row, TYPE),
                                  db_value(rows, row, PAYLOAD),
                                  db_value(rows, row, SAME_DIGEST) != NULL, &match);
     *same = match != ID_DIFFERENT;
-    d->ambiguous_key |= match == ID_AMBIGUOUS;
+    r->ambiguous_key |= match == ID_AMBIGUOUS;
     return status;
 }
 
-static enum status take_key(struct delivery *d, int row)
+static enum status take_key(struct request *r, int row)
 {
-    const struct db_rows *rows = d->key_rows;
+    const struct db_rows *rows = r->key_rows;
     const char *stored = db_value(rows, row, STORED_PAYLOAD);
     bool same = db_value(rows, row, PREVIOUS_KEY) != NULL;
     enum status status = ST_OK;
 
     if (stored != NULL)
-        status = id_same_event(d->endpoint->policy.scheme, db_value(rows, row, TYPE),
+        status = id_same_event(r->endpoint->policy.scheme, db_value(rows, row, TYPE),
                                db_value(rows, row, PAYLOAD), stored, &same);
     else if (same)
-        status = compare_purged(d, row, &same);
-    d->keys[db_number(rows, row, INDEX)] = db_value(rows, row, same ? PREVIOUS_KEY : KEY);
+        status = compare_purged(r, row, &same);
+    r->keys[db_number(rows, row, INDEX)] = db_value(rows, row, same ? PREVIOUS_KEY : KEY);
     return status;
 }
 
-static enum status look_up(struct db *db, struct delivery *d, struct buf *events)
+static enum status look_up(struct db *db, struct request *r, struct buf *events)
 {
     static const struct db_limits until_deadline = {.by_index = true};
     enum status status;
 
-    delivery_forget_keys(d);
-    d->keys = calloc((size_t)d->elements.count + 1, sizeof(*d->keys));
+    request_forget_keys(r);
+    r->keys = calloc((size_t)r->elements.count + 1, sizeof(*r->keys));
     buf_text(events, "]");
-    if (d->keys == NULL || buf_failed(events))
+    if (r->keys == NULL || buf_failed(events))
         return ST_NOMEM;
     status =
         db_transaction(db, &until_deadline,
-                       SQL(receipt_keys, .provider = TEXT(d->endpoint->policy.scheme->provider),
-                           .endpoint = TEXT(d->endpoint->name), .events = JSON(events->data),
-                           .window_seconds = INT(conf_duplicate_window(d->endpoint)),
-                           .age_ms = INT(d->spooled_ms + clock_ms() - d->began),
-                           .signature_seconds = INT(d->signature.age)),
-                       &d->key_rows);
-    for (int row = 0; status == ST_OK && row < db_rows_count(d->key_rows); row++)
-        status = take_key(d, row);
+                       SQL(receipt_keys, .provider = TEXT(r->endpoint->policy.scheme->provider),
+                           .endpoint = TEXT(r->endpoint->name), .events = JSON(events->data),
+                           .window_seconds = INT(conf_duplicate_window(r->endpoint)),
+                           .age_ms = INT(r->spooled_ms + clock_ms() - r->began),
+                           .signature_seconds = INT(r->signature.age)),
+                       &r->key_rows);
+    for (int row = 0; status == ST_OK && row < db_rows_count(r->key_rows); row++)
+        status = take_key(r, row);
     return status;
 }
 
 /* Adds the type of a recurring event to the member "occurrences", unless it is there already. */
-static void add_occurrence(const struct delivery *d, int i, const struct event *event,
+static void add_occurrence(const struct request *r, int i, const struct event *event,
                            struct buf *out)
 {
     size_t before = out->len;
 
     (void)i;
-    if (!event_recurs(d->endpoint, event))
+    if (!event_recurs(r->endpoint, event))
         return;
     buf_text(out, before == 0 ? "\"occurrences\":{" : ",");
     jsonquote(event->type, strlen(event->type), out);
@@ -136,62 +136,62 @@ static void add_occurrence(const struct delivery *d, int i, const struct event *
 /* The number of an occurrence depends on the receipts that are present, so it repeats after a
  * restore or a purge. The request context therefore gets a time, which hookonce_forward adds to the
  * key of a forward. It is noted by type, because the events of a list share the context. */
-static enum status note_occurrences(struct delivery *d)
+static enum status note_occurrences(struct request *r)
 {
     struct buf member;
     enum status status;
 
-    if (d->occurrences_noted)
+    if (r->occurrences_noted)
         return ST_OK;
     buf_init(&member, INT_MAX);
-    status = delivery_describe(d, add_occurrence, &member);
+    status = request_describe(r, add_occurrence, &member);
     if (status == ST_OK && member.len > 0) {
         buf_text(&member, "}");
-        status = buf_failed(&member) ? ST_NOMEM : delivery_add_context(d, member.data);
+        status = buf_failed(&member) ? ST_NOMEM : request_add_context(r, member.data);
     }
-    d->occurrences_noted = status == ST_OK;
+    r->occurrences_noted = status == ST_OK;
     buf_release(&member);
     return status;
 }
 
 /* Posting an id again after a retry has fetched its object is a duplicate. */
-static enum status look_up_refetched(struct db *db, struct delivery *d)
+static enum status look_up_refetched(struct db *db, struct request *r)
 {
     enum status status;
 
-    delivery_forget_keys(d);
-    d->keys = calloc(1, sizeof(*d->keys));
-    status = d->keys == NULL ? ST_NOMEM : refetch_find(db, d, &d->key_rows);
-    if (status == ST_OK && db_rows_count(d->key_rows) > 0)
-        d->keys[0] = db_value(d->key_rows, 0, 0);
+    request_forget_keys(r);
+    r->keys = calloc(1, sizeof(*r->keys));
+    status = r->keys == NULL ? ST_NOMEM : refetch_find(db, r, &r->key_rows);
+    if (status == ST_OK && db_rows_count(r->key_rows) > 0)
+        r->keys[0] = db_value(r->key_rows, 0, 0);
     return status;
 }
 
-static bool is_fetched(const struct delivery *d)
+static bool is_fetched(const struct request *r)
 {
-    return d->endpoint->policy.scheme->protocol == PROTOCOL_MOLLIE;
+    return r->endpoint->policy.scheme->protocol == PROTOCOL_MOLLIE;
 }
 
-bool receipt_key_needs_query(const struct delivery *d)
+bool receipt_key_needs_query(const struct request *r)
 {
-    return is_fetched(d) || event_recurs(d->endpoint, &d->event);
+    return is_fetched(r) || event_recurs(r->endpoint, &r->event);
 }
 
-enum status receipt_keys_choose(struct db *db, struct delivery *d)
+enum status receipt_keys_choose(struct db *db, struct request *r)
 {
     struct buf events;
     enum status status;
 
-    if (is_fetched(d))
-        return look_up_refetched(db, d);
-    if (!conf_recurs(d->endpoint, NULL) && !has_previous_id(d->endpoint))
+    if (is_fetched(r))
+        return look_up_refetched(db, r);
+    if (!conf_recurs(r->endpoint, NULL) && !has_previous_id(r->endpoint))
         return ST_OK;
     buf_init(&events, INT_MAX);
-    status = delivery_describe(d, add_event, &events);
+    status = request_describe(r, add_event, &events);
     if (status == ST_OK && events.len > 0)
-        status = look_up(db, d, &events);
+        status = look_up(db, r, &events);
     if (status == ST_OK && events.len > 0)
-        status = note_occurrences(d);
+        status = note_occurrences(r);
     buf_release(&events);
     return status;
 }
@@ -226,10 +226,10 @@ enum status recurring_key(struct db *db, const struct db_limits *limits,
     return status;
 }
 
-void receipt_key_apply(const struct delivery *d, int i, struct event *event)
+void receipt_key_apply(const struct request *r, int i, struct event *event)
 {
-    event->id = delivery_key(d, i, event);
-    if (d->keys != NULL && d->keys[i] != NULL)
+    event->id = request_key(r, i, event);
+    if (r->keys != NULL && r->keys[i] != NULL)
         event->older_id = NULL;
 }
 
@@ -238,7 +238,7 @@ bool receipt_key_is_missing(const struct event *event)
     return (event->lacks_id || event->lacks_type) && event->unreadable == NULL;
 }
 
-/* A unique index decides between concurrent deliveries. */
+/* A unique index decides between concurrent requests. */
 static const char report_sql[] =
     "INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)\n"
     "SELECT $1, $2, $3, 'unidentified', jsonb_build_object('error', $4, 'advice', $5)\n"

@@ -1,16 +1,16 @@
 /* receipt_key.h: chooses the key of an event whose id alone does not decide it: a recurring type
  * gets a new key after each duplicate window, and a retry goes to the receipt under its
- * previous_id. Choosing writes nothing. Concurrent deliveries choose the same key, and the primary
+ * previous_id. Choosing writes nothing. Concurrent requests choose the same key, and the primary
  * key decides between them. No transaction is open on entry or on return. */
 #ifndef HOOKONCE_RECEIPT_KEY_H
 #define HOOKONCE_RECEIPT_KEY_H
 
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 
-/* Fills d->keys, in one round trip or none. */
-enum status receipt_keys_choose(struct db *db, struct delivery *d) MUST_CHECK;
-/* Gives the delivery's i-th event its chosen key, if it has one. */
-void receipt_key_apply(const struct delivery *d, int i, struct event *event);
+/* Fills r->keys, in one round trip or none. */
+enum status receipt_keys_choose(struct db *db, struct request *r) MUST_CHECK;
+/* Gives the request's i-th event its chosen key, if it has one. */
+void receipt_key_apply(const struct request *r, int i, struct event *event);
 
 /* Returns whether the event came without a usable id or type, and so needs a review. A parked event
  * has a review of its own. */
@@ -19,6 +19,6 @@ bool receipt_key_is_missing(const struct event *event) MUST_CHECK;
  * logged: the event is safe, and the next such event tries again. */
 void receipt_key_report_missing(struct db *db, const struct receipt *receipt);
 /* Returns whether a single event cannot be stored without receipt_keys_choose. */
-bool receipt_key_needs_query(const struct delivery *d) MUST_CHECK;
+bool receipt_key_needs_query(const struct request *r) MUST_CHECK;
 
 #endif

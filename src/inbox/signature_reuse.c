@@ -6,7 +6,7 @@
 
 #include <limits.h>
 
-static void add_identity(const struct delivery *d, int i, const char *id, const struct event *event,
+static void add_identity(const struct request *r, int i, const char *id, const struct event *event,
                          struct buf *out)
 {
     /* The digest is stored, so it must not change when a type is renamed. */
@@ -14,7 +14,7 @@ static void add_identity(const struct delivery *d, int i, const char *id, const 
     struct buf content;
 
     buf_init(&content, INT_MAX);
-    redelivery_content(d->endpoint->policy.scheme, event->text, &content);
+    redelivery_content(r->endpoint->policy.scheme, event->text, &content);
     if (buf_failed(&content))
         buf_starve(out);
     else
@@ -23,19 +23,19 @@ static void add_identity(const struct delivery *d, int i, const char *id, const 
     buf_release(&content);
 }
 
-static void add_event(const struct delivery *d, int i, const struct event *event, struct buf *out)
+static void add_event(const struct request *r, int i, const struct event *event, struct buf *out)
 {
-    add_identity(d, i, event->id, event, out);
+    add_identity(r, i, event->id, event, out);
 }
 
 /* The signature may have arrived before the endpoint's id was changed. */
-static void add_former(const struct delivery *d, int i, const struct event *event, struct buf *out)
+static void add_former(const struct request *r, int i, const struct event *event, struct buf *out)
 {
-    add_identity(d, i, event->older_id != NULL ? event->older_id : event->id, event, out);
+    add_identity(r, i, event->older_id != NULL ? event->older_id : event->id, event, out);
 }
 
-static enum status digest_events(const struct delivery *d,
-                                 void (*add)(const struct delivery *d, int i,
+static enum status digest_events(const struct request *r,
+                                 void (*add)(const struct request *r, int i,
                                              const struct event *event, struct buf *out),
                                  unsigned char digest[DIGEST_MAX])
 {
@@ -43,7 +43,7 @@ static enum status digest_events(const struct delivery *d,
     enum status status;
 
     buf_init(&events, INT_MAX);
-    status = delivery_describe(d, add, &events);
+    status = request_describe(r, add, &events);
     if (status == ST_OK)
         status = digest_plain(DIGEST_SHA256, events.data, events.len, digest);
     buf_release(&events);
@@ -51,7 +51,7 @@ static enum status digest_events(const struct delivery *d,
 }
 
 /* Returns whether the signature $1 came with other events than $2, formerly $5. The UPDATE makes a
- * row visible that a concurrent delivery inserted. */
+ * row visible that a concurrent request inserted. */
 static const char claim_sql[] =
     "INSERT INTO hookonce_signatures AS s (digest, events, expires_at)\n"
     "VALUES ($1 || convert_to($4, 'UTF8'), $2, now() + make_interval(secs => $3))\n"
@@ -65,23 +65,23 @@ static const char *scope_of(const struct conf_endpoint *e)
     return e->has_tenants || scheme_signs(e->policy.scheme, "{body}") ? e->name : "";
 }
 
-static enum status claim_signature(struct db *db, const struct delivery *d)
+static enum status claim_signature(struct db *db, const struct request *r)
 {
     /* Without a token, two events of one second can have the same signature. */
-    bool strict = d->signature.late || redelivery_has_token(d->endpoint->policy.scheme);
+    bool strict = r->signature.late || redelivery_has_token(r->endpoint->policy.scheme);
     unsigned char events[DIGEST_MAX], former[DIGEST_MAX];
     struct db_params params = {0};
     struct db_rows *rows;
-    enum status status = digest_events(d, add_event, events);
+    enum status status = digest_events(r, add_event, events);
 
     if (status == ST_OK)
-        status = digest_events(d, add_former, former);
+        status = digest_events(r, add_former, former);
     if (status != ST_OK)
         return status;
-    db_bytes(&params, d->signature.digest, d->signature.digest_len);
+    db_bytes(&params, r->signature.digest, r->signature.digest_len);
     db_bytes(&params, events, digest_len(DIGEST_SHA256));
-    db_int(&params, d->endpoint->policy.tolerance);
-    db_text(&params, scope_of(d->endpoint));
+    db_int(&params, r->endpoint->policy.tolerance);
+    db_text(&params, scope_of(r->endpoint));
     db_bytes(&params, former, digest_len(DIGEST_SHA256));
     status = db_transaction(db, &inbox_limits, claim_sql, &params, &rows);
     if (status == ST_OK && strict && db_true(rows, 0, 0))
@@ -90,7 +90,7 @@ static enum status claim_signature(struct db *db, const struct delivery *d)
     return status;
 }
 
-enum status signature_reuse_check(struct db *db, const struct delivery *d)
+enum status signature_reuse_check(struct db *db, const struct request *r)
 {
-    return d->signature.digest_len == 0 ? ST_OK : claim_signature(db, d);
+    return r->signature.digest_len == 0 ? ST_OK : claim_signature(db, r);
 }

@@ -32,119 +32,119 @@ static enum status receive_as_planned(struct db *db, const struct plan *plan,
     }
 }
 
-/* Stores a delivery that is one event, and notes in its type's history how that went. */
-static enum status store_event(struct db *db, struct store_state *state, struct delivery *d,
+/* Stores a request that is one event, and notes in its type's history how that went. */
+static enum status store_event(struct db *db, struct store_state *state, struct request *r,
                                struct receipt *receipt)
 {
-    const struct plan plan = plan_event(d, receipt->event, db_deadline(db));
-    struct type_record *type = plan_history(&plan, state, d);
+    const struct plan plan = plan_event(r, receipt->event, db_deadline(db));
+    struct type_record *type = plan_history(&plan, state, r);
     int64_t began = clock_ms();
     enum status status;
 
     receipt->handler = plan.handler;
-    status = receive_as_planned(db, &plan, receipt, &d->result);
+    status = receive_as_planned(db, &plan, receipt, &r->result);
     if (type == NULL)
         return status;
-    if (status != ST_OK || d->result.failure[0] != '\0' || d->result.outcome == OUTCOME_PARKED)
+    if (status != ST_OK || r->result.failure[0] != '\0' || r->result.outcome == OUTCOME_PARKED)
         type_history_failed(type, clock_ms() - began);
     else
-        type_history_applied(type, &d->result.run);
+        type_history_applied(type, &r->result.run);
     return status;
 }
 
-/* Stores the delivery once, without a retry. */
-static enum status store_once(struct db *db, struct store_state *state, struct delivery *d)
+/* Stores the request once, without a retry. */
+static enum status store_once(struct db *db, struct store_state *state, struct request *r)
 {
-    struct event keyed = d->event; /* a retry or the spool needs the original id */
+    struct event keyed = r->event; /* a retry or the spool needs the original id */
     struct receipt receipt;
     bool counted = false;
-    enum status status = text_receipt_count(db, d, &counted);
+    enum status status = text_receipt_count(db, r, &counted);
 
     if (status != ST_OK || counted)
         return status;
-    status = signature_reuse_check(db, d);
+    status = signature_reuse_check(db, r);
     if (status == ST_OK)
-        status = receipt_keys_choose(db, d);
+        status = receipt_keys_choose(db, r);
     if (status == ST_OK)
-        status = delivery_receipt(d, &receipt);
+        status = request_receipt(r, &receipt);
     if (status != ST_OK)
         return status;
-    if (d->elements.get != NULL)
-        return list_store(db, d, &receipt);
-    receipt_key_apply(d, 0, &keyed);
+    if (r->elements.get != NULL)
+        return list_store(db, r, &receipt);
+    receipt_key_apply(r, 0, &keyed);
     receipt.event = &keyed;
-    status = store_event(db, state, d, &receipt);
-    if (status == ST_OK && receipt_key_is_missing(&d->event))
+    status = store_event(db, state, r, &receipt);
+    if (status == ST_OK && receipt_key_is_missing(&r->event))
         receipt_key_report_missing(db, &receipt);
     return status;
 }
 
-static enum status connect_and_store(struct db *db, struct store_state *state, struct delivery *d)
+static enum status connect_and_store(struct db *db, struct store_state *state, struct request *r)
 {
     enum status status = db_ready(db);
 
     if (status != ST_OK && state->down_since == 0)
-        state->down_since = d->began;
+        state->down_since = r->began;
     if (status != ST_OK)
         return status;
     state->down_since = 0;
     wake_hold_workers(db, true); /* some receipts are committed first, and then applied here */
-    status = store_once(db, state, d);
+    status = store_once(db, state, r);
     wake_hold_workers(db, false);
-    d->losses += status == ST_DB_LOST;
+    r->losses += status == ST_DB_LOST;
     return status;
 }
 
 /* Returns the deadline that leaves time to respond before the provider's timeout; at least STORE_MS
  * from now. A handler that cannot be left to a worker gets the time that it would have had without
  * a batch: a late response costs less than a rejection. */
-static int64_t deadline_of(const struct delivery *d)
+static int64_t deadline_of(const struct request *r)
 {
-    int64_t least = clock_ms() + STORE_MS, deadline = d->began + d->endpoint->budget_ms;
+    int64_t least = clock_ms() + STORE_MS, deadline = r->began + r->endpoint->budget_ms;
 
-    if (d->spoolable)
+    if (r->spoolable)
         deadline -= SPOOL_MS;
-    else if (d->gathered && d->endpoint->mode == MODE_SYNC)
-        deadline = clock_ms() + d->endpoint->budget_ms;
+    else if (r->gathered && r->endpoint->mode == MODE_SYNC)
+        deadline = clock_ms() + r->endpoint->budget_ms;
     return deadline < least ? least : deadline;
 }
 
-bool store_is_last_chance(const struct delivery *d)
+bool store_is_last_chance(const struct request *r)
 {
-    return d->endpoint->sends_once && !d->spoolable && !d->replayed;
+    return r->endpoint->sends_once && !r->spoolable && !r->replayed;
 }
 
-/* Returns whether to run the whole transaction again. A delivery that the provider never repeats is
+/* Returns whether to run the whole transaction again. A request that the provider never repeats is
  * tried until the deadline, so that a restart of the database or a locked table loses nothing. */
-static bool try_again(const struct store_state *state, const struct delivery *d, enum status status,
+static bool try_again(const struct store_state *state, const struct request *r, enum status status,
                       int64_t deadline)
 {
-    bool last_chance = store_is_last_chance(d);
+    bool last_chance = store_is_last_chance(r);
     bool helps = status_retry(status) || (status == ST_DB_TIMEOUT && last_chance);
 
     if (last_chance && state->down_since != 0 &&
-        clock_ms() - state->down_since >= d->endpoint->budget_ms)
+        clock_ms() - state->down_since >= r->endpoint->budget_ms)
         return false; /* a long outage, not a restart: waiting would only block other sites */
-    return helps && (d->tries < TRIES || last_chance) && clock_left(deadline) > 0;
+    return helps && (r->tries < TRIES || last_chance) && clock_left(deadline) > 0;
 }
 
-enum status store(struct db *db, struct store_state *state, struct delivery *d)
+enum status store(struct db *db, struct store_state *state, struct request *r)
 {
-    int64_t deadline = deadline_of(d);
+    int64_t deadline = deadline_of(r);
     enum status status;
 
     db_until(db, deadline);
     for (;;) {
         bool pause = true;
 
-        d->tries++;
-        status = connect_and_store(db, state, d);
-        if (!try_again(state, d, status, deadline) ||
-            (d->limits != NULL && !d->limits->allows_retry(d->limits->self, &pause)))
+        r->tries++;
+        status = connect_and_store(db, state, r);
+        if (!try_again(state, r, status, deadline) ||
+            (r->limits != NULL && !r->limits->allows_retry(r->limits->self, &pause)))
             break;
         if (pause)
             clock_jitter(JITTER_LOW_MS, JITTER_HIGH_MS, deadline);
     }
-    d->db_error = status == ST_OK || status == ST_SIG_REUSED ? "" : db_error(db);
+    r->db_error = status == ST_OK || status == ST_SIG_REUSED ? "" : db_error(db);
     return status;
 }

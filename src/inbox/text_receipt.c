@@ -37,7 +37,7 @@ static enum status add_key(const struct conf_endpoint *endpoint, const struct ev
     buf_text(out, text->lacks_type ? "]" : "],\"type\":");
     if (!text->lacks_type)
         jsonquote(text->type, strlen(text->type), out);
-    if (event_recurs(endpoint, text) || id_per_delivery(endpoint->policy.scheme, text->type))
+    if (event_recurs(endpoint, text) || id_per_request(endpoint->policy.scheme, text->type))
         buf_format(out, ",\"window\":%d", conf_duplicate_window(endpoint));
     buf_text(out, ",\"sha256\":\"");
     encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), out);
@@ -45,47 +45,47 @@ static enum status add_key(const struct conf_endpoint *endpoint, const struct ev
     return ST_OK;
 }
 
-enum status text_receipt_describe(const struct delivery *d, struct buf *members)
+enum status text_receipt_describe(const struct request *r, struct buf *members)
 {
     struct event whole, element;
     const struct event *text;
     enum status status;
 
-    if (!d->event.payload.skipped_mark)
+    if (!r->event.payload.skipped_mark)
         return ST_OK;
-    status = event_parse_as_text(d->verified, &whole, &element);
-    text = d->endpoint->policy.scheme->each == NULL ? &whole : &element;
-    if (status == ST_OK && text->id != NULL && !same_key(text, &d->event))
-        status = add_key(d->endpoint, text, members);
+    status = event_parse_as_text(r->verified, &whole, &element);
+    text = r->endpoint->policy.scheme->each == NULL ? &whole : &element;
+    if (status == ST_OK && text->id != NULL && !same_key(text, &r->event))
+        status = add_key(r->endpoint, text, members);
     event_release(&element);
     event_release(&whole);
     return status_http(status) >= 500 ? status : ST_OK;
 }
 
-bool text_receipt_may_exist(const struct delivery *d)
+bool text_receipt_may_exist(const struct request *r)
 {
-    return d->context.len > 0 && strstr(d->context.data, MEMBER) != NULL;
+    return r->context.len > 0 && strstr(r->context.data, MEMBER) != NULL;
 }
 
-enum status text_receipt_count(struct db *db, struct delivery *d, bool *counted)
+enum status text_receipt_count(struct db *db, struct request *r, bool *counted)
 {
     static const struct db_limits until_deadline = {.by_index = true};
     struct db_rows *rows = NULL;
     enum status status;
 
     *counted = false;
-    if (!text_receipt_may_exist(d))
+    if (!text_receipt_may_exist(r))
         return ST_OK;
     status =
         db_transaction(db, &until_deadline,
-                       SQL(text_receipt, .provider = TEXT(d->endpoint->policy.scheme->provider),
-                           .endpoint = TEXT(d->endpoint->name), .context = JSON(d->context.data),
-                           .age_ms = INT(d->spooled_ms + clock_ms() - d->began),
-                           .signature_seconds = INT(d->signature.age)),
+                       SQL(text_receipt, .provider = TEXT(r->endpoint->policy.scheme->provider),
+                           .endpoint = TEXT(r->endpoint->name), .context = JSON(r->context.data),
+                           .age_ms = INT(r->spooled_ms + clock_ms() - r->began),
+                           .signature_seconds = INT(r->signature.age)),
                        &rows);
     *counted = status == ST_OK && db_rows_count(rows) > 0;
     if (*counted)
-        d->result = (struct receive_result){.outcome = OUTCOME_DUPLICATE};
+        r->result = (struct receive_result){.outcome = OUTCOME_DUPLICATE};
     db_rows_free(rows);
     return status;
 }

@@ -5,14 +5,14 @@
 #ifndef HOOKONCE_TEXT_RECEIPT_H
 #define HOOKONCE_TEXT_RECEIPT_H
 
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 
 /* Appends a comma and that member, unless the usual key finds the receipt or the release rejected
  * the body. ST_NOMEM, ST_INTERNAL. */
-enum status text_receipt_describe(const struct delivery *d, struct buf *members) MUST_CHECK;
+enum status text_receipt_describe(const struct request *r, struct buf *members) MUST_CHECK;
 /* Returns whether the request context has the member. */
-bool text_receipt_may_exist(const struct delivery *d) MUST_CHECK;
-/* Sets *counted if there is such a receipt. The delivery is then committed as its duplicate. */
-enum status text_receipt_count(struct db *db, struct delivery *d, bool *counted) MUST_CHECK;
+bool text_receipt_may_exist(const struct request *r) MUST_CHECK;
+/* Sets *counted if there is such a receipt. The request is then committed as its duplicate. */
+enum status text_receipt_count(struct db *db, struct request *r, bool *counted) MUST_CHECK;
 
 #endif

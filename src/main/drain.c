@@ -13,7 +13,7 @@
 /* Later events wait while a drainer is busy, so its timeouts are limited. */
 enum { CONNECT_MS = 1000, TIMEOUT_MAX_MS = 60000 /* for a sink */ };
 
-/* Each delivery starts a drain, so none lingers for a sink with a low rate: that is left to cron.
+/* Each request starts a drain, so none lingers for a sink with a low rate: that is left to cron.
  */
 enum { PATIENCE_MS = 250 };
 
@@ -66,7 +66,7 @@ static enum status send_messages(struct site *site, int64_t until, int64_t *next
     policy.patience_ms = PATIENCE_MS;
     if (site->persistent)
         policy.timeout_max_ms = TIMEOUT_MAX_MS;
-    else /* a later delivery starts a process of its own */
+    else /* a later request starts a process of its own */
         policy.poll_ms = QUEUE_POLL_MAX_MS;
     dispatcher = dispatch_new(&policy, site->conf, own_pool(), site->db);
     if (dispatcher == NULL)
@@ -76,7 +76,7 @@ static enum status send_messages(struct site *site, int64_t until, int64_t *next
     return status;
 }
 
-/* A delivery that an endpoint rejects starts no drain: forgeries must cost the database nothing. */
+/* A request that an endpoint rejects starts no drain: forgeries must cost the database nothing. */
 bool drain_is_due(const struct site *site)
 {
     return site->conf->drain_ms > 0 && site->drain_requested && !db_denied(site->db) &&
@@ -107,7 +107,7 @@ static enum status drain_once(struct site *site, int64_t until, int64_t *next_du
 }
 
 /* Pauses and returns true if a delayed forward may become due before the drain ends. It would
- * otherwise wait for the next delivery or for cron. */
+ * otherwise wait for the next request or for cron. */
 static bool await_delay(const struct conf *conf, int64_t next_due, int64_t until)
 {
     const int left = clock_left(next_due);

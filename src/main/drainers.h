@@ -1,6 +1,6 @@
 /* drainers.h: the background processes of a FastCGI process. A drainer is a child that processes
  * one site's queues (drain.h) whenever its parent asks, with a database connection of its own. It
- * is kept while requests keep coming, so that a delivery costs neither a fork nor a login.
+ * is kept while requests keep coming, so that a request costs neither a fork nor a login.
  *
  * The parent never waits for a drainer. It retires one by closing their socket, also by exiting;
  * the drainer then finishes what was requested. If fork is refused, the work is left to cron. */

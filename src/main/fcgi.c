@@ -1,4 +1,4 @@
-/* hookonce.fcgi: receives deliveries, as FastCGI or plain CGI. Ignores all arguments, because web
+/* hookonce.fcgi: receives requests, as FastCGI or plain CGI. Ignores all arguments, because web
  * servers turn a query string into arguments (RFC 3875 section 4.4). */
 #include "common/confine.h"
 #include "common/log.h"

@@ -19,7 +19,7 @@ struct scan {
 };
 
 /* Writes the body in which the provider delivers the event. The event's bytes are unchanged. */
-static enum status write_delivery(const struct list_api *api, const char *item, struct buf *body)
+static enum status write_request(const struct list_api *api, const char *item, struct buf *body)
 {
     buf_release(body);
     buf_init(body, SIZE_MAX - 1);
@@ -64,7 +64,7 @@ static enum status visit_event(struct list_walk *walk, const char *id, const cha
         return ST_OK;
     if (time == 0 || id[0] == '\0')
         return reconcile_unreadable(r, id);
-    status = write_delivery(r->provider->list, item, body);
+    status = write_request(r->provider->list, item, body);
     *event = (struct provider_event){
         .created = created, .livemode = -1, .text = body->data, .len = body->len};
     snprintf(event->version, sizeof(event->version), "%s", walk->version);

@@ -80,7 +80,7 @@ static void create_marker(const char *marker)
         close(fd);
 }
 
-enum status healthz_check(struct site *site, struct delivery *d)
+enum status healthz_check(struct site *site, struct request *r)
 {
     char marker[MARKER_MAX];
     enum status status;
@@ -89,14 +89,14 @@ enum status healthz_check(struct site *site, struct delivery *d)
     if (!site->conf->healthz)
         return ST_METHOD;
     site->healthz_requested = true;
-    spools = spool_accepts(site->conf, d->request);
+    spools = spool_accepts(site->conf, r->http);
     unproven = spools && is_unproven(site->conf, marker);
     spools = spools && !unproven;
     status = ping_database(site, spools ? PING_WITH_SPOOL_MS : PING_MS);
     if (status == ST_OK && unproven)
         create_marker(marker);
-    d->db_error = db_error(site->db);
-    d->reply->outcome = status == ST_OK ? "healthy" : "spooling";
+    r->db_error = db_error(site->db);
+    r->reply->outcome = status == ST_OK ? "healthy" : "spooling";
     if (status == ST_OK || spools)
         return ST_OK;
     return status == ST_DB_SCHEMA_OLD ? status : ST_DB_DOWN;

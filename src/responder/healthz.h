@@ -1,16 +1,16 @@
 /* healthz.h: the health check for load balancers, which tells whether this responder can accept a
- * delivery for a site now. */
+ * request for a site now. */
 #ifndef HOOKONCE_HEALTHZ_H
 #define HOOKONCE_HEALTHZ_H
 
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 #include "sites/sites.h"
 
 /* Returns whether the request's path ends with /healthz. */
 bool healthz_requested(const struct http_request *request) MUST_CHECK;
 
 /* Returns ST_OK, and sets the reply's outcome, if the database ("healthy") or else the spool
- * ("spooling") accepts deliveries. ST_DB_DOWN: neither does. ST_METHOD: healthz is turned off. */
-enum status healthz_check(struct site *site, struct delivery *d) MUST_CHECK;
+ * ("spooling") accepts requests. ST_DB_DOWN: neither does. ST_METHOD: healthz is turned off. */
+enum status healthz_check(struct site *site, struct request *r) MUST_CHECK;
 
 #endif

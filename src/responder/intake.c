@@ -21,19 +21,19 @@ static bool inner_wins(const struct conf_endpoint *inner, const struct conf_endp
     return !conf_has_path(outer) || (outer->has_tenants && strchr(inner->path, '{') == NULL);
 }
 
-/* Makes a section, or its tenant in the path, the delivery's endpoint. */
+/* Makes a section, or its tenant in the path, the request's endpoint. */
 static enum status set_endpoint(const struct conf_endpoint *section, const char *path,
-                                struct delivery *d)
+                                struct request *r)
 {
     enum status status = ST_OK;
 
     if (section == NULL)
         return ST_PATH;
     if (section->has_tenants && section->wrong == NULL)
-        status = tenant_at(section, path, &d->tenant);
-    d->unknown_tenant = status == ST_PATH;
+        status = tenant_at(section, path, &r->tenant);
+    r->unknown_tenant = status == ST_PATH;
     if (status == ST_OK)
-        d->endpoint = d->tenant != NULL ? &d->tenant->endpoint : section;
+        r->endpoint = r->tenant != NULL ? &r->tenant->endpoint : section;
     return status;
 }
 
@@ -41,39 +41,39 @@ static enum status set_endpoint(const struct conf_endpoint *section, const char 
  * split the path between SCRIPT_NAME and PATH_INFO in different places, but the full path is the
  * same behind each. REQUEST_URI is not used: a rewrite leaves the old path there. ST_PATH,
  * ST_NOMEM. */
-static enum status route(const struct conf *conf, struct delivery *d)
+static enum status route(const struct conf *conf, struct request *r)
 {
-    const char *info = http_param_or_empty(d->request, "PATH_INFO");
+    const char *info = http_param_or_empty(r->http, "PATH_INFO");
     const struct conf_endpoint *outer = NULL, *inner;
     char whole[CONF_PATH_MAX + 1];
 
-    if (snprintf(whole, sizeof(whole), "%s%s", http_param_or_empty(d->request, "SCRIPT_NAME"),
-                 info) <= CONF_PATH_MAX)
+    if (snprintf(whole, sizeof(whole), "%s%s", http_param_or_empty(r->http, "SCRIPT_NAME"), info) <=
+        CONF_PATH_MAX)
         outer = conf_route(conf, whole);
     inner = info[0] == '\0' ? NULL : conf_route(conf, info);
-    d->hides_path = conf_hides_paths(conf);
-    return inner_wins(inner, outer) ? set_endpoint(inner, info, d) : set_endpoint(outer, whole, d);
+    r->hides_path = conf_hides_paths(conf);
+    return inner_wins(inner, outer) ? set_endpoint(inner, info, r) : set_endpoint(outer, whole, r);
 }
 
-static const struct scheme *delivery_scheme(const struct delivery *d)
+static const struct scheme *request_scheme(const struct request *r)
 {
-    return d->endpoint->policy.scheme;
+    return r->endpoint->policy.scheme;
 }
 
 /* Some providers test the URL with a request that has no signature. Returns its name, or NULL. */
-static const char *unsigned_challenge(const struct delivery *d)
+static const char *unsigned_challenge(const struct request *r)
 {
-    if (scheme_ping(delivery_scheme(d), d->request, &d->body))
+    if (scheme_ping(request_scheme(r), r->http, &r->body))
         return "ping";
-    return challenge_requested(delivery_scheme(d), d->request) ? "challenge" : NULL;
+    return challenge_requested(request_scheme(r), r->http) ? "challenge" : NULL;
 }
 
 /* Others test it with a signed event, which may lack an id or a type. Returns its name, or NULL. */
-static const char *signed_challenge(const struct delivery *d)
+static const char *signed_challenge(const struct request *r)
 {
-    if (!challenge_signed(delivery_scheme(d), d->request, d->event.doc, d->event.type))
+    if (!challenge_signed(request_scheme(r), r->http, r->event.doc, r->event.type))
         return NULL;
-    return d->event.type == NULL || d->event.lacks_type ? "challenge" : d->event.type;
+    return r->event.type == NULL || r->event.lacks_type ? "challenge" : r->event.type;
 }
 
 /* A request to an unknown path may come from a stranger, or from a provider that was given the
@@ -88,7 +88,7 @@ enum {
 
 /* Returns the cost of verifying the request; 0: it lacks the signature's header, or keys
  * would have to be fetched. */
-static int64_t verification_cost(const struct scheme_policy *policy, const struct delivery *d)
+static int64_t verification_cost(const struct scheme_policy *policy, const struct request *r)
 {
     int64_t cost = 0;
 
@@ -97,50 +97,49 @@ static int64_t verification_cost(const struct scheme_policy *policy, const struc
     for (const struct scheme *s = policy->scheme; s != NULL; s = s->next_variant) {
         const char *header = scheme_header(s);
 
-        if (header == NULL || http_header(d->request, header) != NULL ||
-            http_header(d->request, TEST_MARK_HEADER) != NULL)
+        if (header == NULL || http_header(r->http, header) != NULL ||
+            http_header(r->http, TEST_MARK_HEADER) != NULL)
             cost +=
-                (int64_t)d->body.len + (s->algorithm == ALGORITHM_HMAC ? HMAC_COST : PUBKEY_COST);
+                (int64_t)r->body.len + (s->algorithm == ALGORITHM_HMAC ? HMAC_COST : PUBKEY_COST);
     }
     return cost * (policy->public_keys != NULL ? SECRETS_MAX : policy->secrets.count);
 }
 
 /* Makes the query the body, for a provider that sends its event there. */
-static enum status read_query(struct delivery *d)
+static enum status read_query(struct request *r)
 {
-    buf_release(&d->body);
-    buf_init(&d->body, SIZE_MAX - 1);
-    buf_text(&d->body, http_param_or_empty(d->request, "QUERY_STRING"));
-    return buf_status(&d->body, ST_NOMEM);
+    buf_release(&r->body);
+    buf_init(&r->body, SIZE_MAX - 1);
+    buf_text(&r->body, http_param_or_empty(r->http, "QUERY_STRING"));
+    return buf_status(&r->body, ST_NOMEM);
 }
 
-static bool read_small_body(struct delivery *d)
+static bool read_small_body(struct request *r)
 {
     uint64_t length;
 
-    if (http_method_is(d->request, "GET"))
-        return read_query(d) == ST_OK;
-    return http_length(d->request, &length) == ST_OK &&
+    if (http_method_is(r->http, "GET"))
+        return read_query(r) == ST_OK;
+    return http_length(r->http, &length) == ST_OK &&
            (length == HTTP_LENGTH_UNKNOWN || length <= MISROUTED_BODY_MAX) &&
-           http_body(d->request, length, MISROUTED_BODY_MAX, &d->body) == ST_OK;
+           http_body(r->http, length, MISROUTED_BODY_MAX, &r->body) == ST_OK;
 }
 
 /* Returns whether the endpoint verifies the request. Then its events are read, so that they can be
  * reported until the provider sends them again. A challenge has none. */
-static bool verifies(const struct conf_endpoint *e, struct delivery *d)
+static bool verifies(const struct conf_endpoint *e, struct request *r)
 {
     struct scheme_facts facts;
 
-    if (scheme_verify(&e->policy, d->request, &d->body, clock_wall(), &facts, &d->verified) !=
-        ST_OK)
+    if (scheme_verify(&e->policy, r->http, &r->body, clock_wall(), &facts, &r->verified) != ST_OK)
         return false;
-    d->endpoint = e;
-    if (event_parse(d->verified, &d->event) != ST_OK || signed_challenge(d) != NULL ||
-        delivery_split(d) != ST_OK) {
-        d->elements.get = NULL;
-        event_release(&d->event);
+    r->endpoint = e;
+    if (event_parse(r->verified, &r->event) != ST_OK || signed_challenge(r) != NULL ||
+        request_split(r) != ST_OK) {
+        r->elements.get = NULL;
+        event_release(&r->event);
     }
-    d->endpoint = NULL;
+    r->endpoint = NULL;
     return true;
 }
 
@@ -149,23 +148,22 @@ static bool takes_method(const struct conf_endpoint *e, const struct http_reques
     return http_method_is(request, "POST") || scheme_takes_query(e->policy.scheme, request);
 }
 
-/* Sets d->meant_for to the endpoint that verifies the request, if there is one, and d->test. */
-static void identify_misrouted(const struct conf *conf, struct delivery *d)
+/* Sets r->meant_for to the endpoint that verifies the request, if there is one, and r->test. */
+static void identify_misrouted(const struct conf *conf, struct request *r)
 {
     int64_t spent = 0;
 
-    for (int i = 0; i < conf->count && spent < MISROUTED_BUDGET && d->meant_for == NULL; i++) {
+    for (int i = 0; i < conf->count && spent < MISROUTED_BUDGET && r->meant_for == NULL; i++) {
         const struct conf_endpoint *e = &conf->endpoints[i];
 
-        if (e->wrong != NULL || !takes_method(e, d->request) ||
-            verification_cost(&e->policy, d) == 0)
+        if (e->wrong != NULL || !takes_method(e, r->http) || verification_cost(&e->policy, r) == 0)
             continue;
-        if (spent == 0 && !read_small_body(d))
+        if (spent == 0 && !read_small_body(r))
             return;
-        spent += verification_cost(&e->policy, d);
-        d->test = test_mark_valid(&e->policy, d->request, &d->body);
-        if (d->test || verifies(e, d))
-            d->meant_for = e;
+        spent += verification_cost(&e->policy, r);
+        r->test = test_mark_valid(&e->policy, r->http, &r->body);
+        if (r->test || verifies(e, r))
+            r->meant_for = e;
     }
 }
 
@@ -177,95 +175,94 @@ static enum status check_encoding(const struct http_request *request)
 }
 
 /* Reads the whole raw body, after the checks that need no body. */
-static enum status read_body(const struct http_request *request, struct delivery *d)
+static enum status read_body(const struct http_request *request, struct request *r)
 {
     enum status status;
     uint64_t length;
 
-    if (!takes_method(d->endpoint, request))
+    if (!takes_method(r->endpoint, request))
         return ST_METHOD;
     if (http_method_is(request, "GET"))
-        return read_query(d);
+        return read_query(r);
     status = http_length(request, &length);
-    if (status == ST_OK && length != HTTP_LENGTH_UNKNOWN && length > d->endpoint->max_body)
+    if (status == ST_OK && length != HTTP_LENGTH_UNKNOWN && length > r->endpoint->max_body)
         status = ST_TOO_LARGE;
     if (status == ST_OK)
         status = check_encoding(request);
     if (status == ST_OK)
-        status = http_body(request, length, d->endpoint->max_body, &d->body);
+        status = http_body(request, length, r->endpoint->max_body, &r->body);
     return status;
 }
 
 /* Verifies the signature of the raw body, and only then parses it. */
-static enum status verify_and_parse(struct delivery *d, bool skips_signature)
+static enum status verify_and_parse(struct request *r, bool skips_signature)
 {
-    const struct scheme_policy *policy = &d->endpoint->policy;
+    const struct scheme_policy *policy = &r->endpoint->policy;
     enum status status;
 
     if (skips_signature)
-        status = scheme_trust(policy, d->request, &d->body, &d->verified);
+        status = scheme_trust(policy, r->http, &r->body, &r->verified);
     else
         status =
-            scheme_verify(policy, d->request, &d->body, clock_wall(), &d->signature, &d->verified);
+            scheme_verify(policy, r->http, &r->body, clock_wall(), &r->signature, &r->verified);
     if (status == ST_SIG_FORGED)
-        called_url_check(policy, d->request, &d->body, &d->signature);
+        called_url_check(policy, r->http, &r->body, &r->signature);
     if (status == ST_OK)
-        status = event_parse(d->verified, &d->event);
+        status = event_parse(r->verified, &r->event);
     if (status == ST_OK)
-        status = whole_check(d->verified, &d->event.payload);
+        status = whole_check(r->verified, &r->event.payload);
     if (status == ST_OK)
-        status = request_context(policy, d->endpoint->context, d->request,
-                                 d->event.payload.is_opaque, &d->context);
-    return whole_explain(status, d->request, &d->body);
+        status = request_context(policy, r->endpoint->context, r->http, r->event.payload.is_opaque,
+                                 &r->context);
+    return whole_explain(status, r->http, &r->body);
 }
 
-enum status intake_delivery(const struct conf *conf, struct delivery *d, bool skips_signature)
+enum status intake_request(const struct conf *conf, struct request *r, bool skips_signature)
 {
-    enum status status = route(conf, d);
+    enum status status = route(conf, r);
 
     if (status == ST_PATH)
-        identify_misrouted(conf, d);
+        identify_misrouted(conf, r);
     if (status != ST_OK)
         return status;
-    if (d->endpoint->wrong != NULL) {
-        d->conf_error = d->endpoint->wrong;
+    if (r->endpoint->wrong != NULL) {
+        r->conf_error = r->endpoint->wrong;
         return ST_CONF;
     }
-    status = read_body(d->request, d);
+    status = read_body(r->http, r);
     if (status != ST_OK)
         return status;
-    d->test = test_mark_valid(&d->endpoint->policy, d->request, &d->body);
-    d->challenge = unsigned_challenge(d);
-    if (d->challenge != NULL)
+    r->test = test_mark_valid(&r->endpoint->policy, r->http, &r->body);
+    r->challenge = unsigned_challenge(r);
+    if (r->challenge != NULL)
         return ST_OK;
 
-    status = verify_and_parse(d, skips_signature);
-    d->challenge = signed_challenge(d);
-    if (status == ST_OK && d->challenge == NULL)
-        status = delivery_split(d);
+    status = verify_and_parse(r, skips_signature);
+    r->challenge = signed_challenge(r);
+    if (status == ST_OK && r->challenge == NULL)
+        status = request_split(r);
     if (status == ST_OK)
-        status = delivery_follow_up(d);
+        status = request_follow_up(r);
     if (status == ST_OK)
-        status = delivery_annotate(d);
-    return d->challenge != NULL ? ST_OK : status;
+        status = request_annotate(r);
+    return r->challenge != NULL ? ST_OK : status;
 }
 
-enum status intake_challenge(const struct conf *conf, struct delivery *d)
+enum status intake_challenge(const struct conf *conf, struct request *r)
 {
-    const bool may_be_challenge = http_method_is(d->request, "GET") ||
-                                  http_method_is(d->request, "HEAD") ||
-                                  challenge_by_options(d->request);
-    enum status status = route(conf, d);
+    const bool may_be_challenge = http_method_is(r->http, "GET") ||
+                                  http_method_is(r->http, "HEAD") || challenge_by_options(r->http);
+    enum status status = route(conf, r);
 
     if (status != ST_OK || !may_be_challenge)
-        return may_be_challenge && d->unknown_tenant ? status : ST_METHOD;
-    if (d->tenant != NULL && d->endpoint->wrong != NULL) {
-        d->conf_error = d->endpoint->wrong;
+        return may_be_challenge && r->unknown_tenant ? status : ST_METHOD;
+    if (r->tenant != NULL && r->endpoint->wrong != NULL) {
+        r->conf_error = r->endpoint->wrong;
         return ST_CONF;
     }
-    if (d->endpoint->wrong != NULL || !challenge_requested(delivery_scheme(d), d->request))
+    if (r->endpoint->wrong != NULL || !challenge_requested(request_scheme(r), r->http))
         return ST_METHOD;
-    d->challenge = "challenge";
+    r->challenge = "challenge";
     return ST_OK;
 }
 
@@ -281,26 +278,26 @@ static bool has_content(const struct scheme *scheme, const struct http_request *
 }
 
 /* Anybody may send an Authorization header or a URL, so there only a valid credential counts. */
-static bool has_credential(struct delivery *d)
+static bool has_credential(struct request *r)
 {
-    const struct scheme *scheme = delivery_scheme(d);
+    const struct scheme *scheme = request_scheme(r);
     const char *header = scheme_header(scheme);
     struct scheme_facts facts = {.secret = 0};
 
     if (header != NULL && strcasecmp(header, "Authorization") != 0)
-        return scheme_header_arrived(scheme, d->request);
-    if (has_content(scheme, d->request) && read_small_body(d))
-        (void)!scheme_verify(&d->endpoint->policy, d->request, &d->body, clock_wall(), &facts,
-                             &d->verified);
+        return scheme_header_arrived(scheme, r->http);
+    if (has_content(scheme, r->http) && read_small_body(r))
+        (void)!scheme_verify(&r->endpoint->policy, r->http, &r->body, clock_wall(), &facts,
+                             &r->verified);
     return facts.secret > 0;
 }
 
-bool intake_is_delivery(const struct conf *conf, struct delivery *d)
+bool intake_has_event(const struct conf *conf, struct request *r)
 {
-    if (http_method_is(d->request, "HEAD") || http_method_is(d->request, "OPTIONS"))
+    if (http_method_is(r->http, "HEAD") || http_method_is(r->http, "OPTIONS"))
         return false;
-    if (d->endpoint != NULL)
-        return d->endpoint->wrong == NULL && has_credential(d);
-    identify_misrouted(conf, d);
-    return d->meant_for != NULL;
+    if (r->endpoint != NULL)
+        return r->endpoint->wrong == NULL && has_credential(r);
+    identify_misrouted(conf, r);
+    return r->meant_for != NULL;
 }

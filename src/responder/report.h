@@ -3,16 +3,16 @@
 #ifndef HOOKONCE_REPORT_H
 #define HOOKONCE_REPORT_H
 
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 #include "stats/response_counts.h"
 
 /* Writes the request's log line. So that strangers cannot flood the log, only a few rejections are
  * logged each second; a later line says how many were suppressed. */
-void report_log_response(const struct delivery *d);
+void report_log_response(const struct request *r);
 
 /* Counts the response. Also records a sample of a rejected request, the response time of a verified
- * delivery, and the events of one that got a 5xx or was misrouted. conf may be NULL. */
-void report_count_response(const struct delivery *d, const struct conf *conf,
+ * request, and the events of one that got a 5xx or was misrouted. conf may be NULL. */
+void report_count_response(const struct request *r, const struct conf *conf,
                            struct response_counts *counts);
 
 #endif

@@ -1,13 +1,13 @@
-/* A delivery passes through three steps, which the transport (http.h) calls in this order:
+/* A request passes through three steps, which the transport (http.h) calls in this order:
  *
  *   1. responder_take    finds the site, and verifies the request (intake.h). A request that has
  *                        nothing to store, such as a forged one, gets its response here.
- *   2. responder_store   tries to commit the pending deliveries as one batch. This only saves round
+ *   2. responder_store   tries to commit the pending requests as one batch. This only saves round
  *                        trips and commits: it may leave out any of them, and plain CGI skips it.
- *   3. responder_finish  commits a delivery that is not stored yet on its own, or writes it to the
+ *   3. responder_finish  commits a request that is not stored yet on its own, or writes it to the
  *                        spool (store_or_spool.h). Then it fills in the response.
  *
- * A delivery is pending from step 1 until step 3. Under load, FastCGI takes several before step 2.
+ * A request is pending from step 1 until step 3. Under load, FastCGI takes several before step 2.
  * The transport sends a response only after step 3, so a 2xx never precedes the COMMIT. */
 #include "responder/respond.h"
 
@@ -16,7 +16,7 @@
 #include "conf/conf.h"
 #include "healthz.h"
 #include "inbox/batch.h"
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 #include "inbox/store.h"
 #include "intake.h"
 #include "provider/challenge.h"
@@ -34,7 +34,7 @@
 enum {
     REPLY_BODY_MAX = 65536,
     LARGE_BODY = 1 << 20, /* bytes of a request after which memory is returned to the system */
-    /* Batches start small, because every delivery in a batch waits for its slowest one. */
+    /* Batches start small, because every request in a batch waits for its slowest one. */
     FIRST_BATCH_LIMIT = 2,
     BATCH_PAUSE_MS = 1000, /* without batches, after one has failed */
     /* An assistant gives up if the database refuses its connection within this time. After a mere
@@ -44,13 +44,13 @@ enum {
 
 struct responder {
     struct sites *sites;
-    struct site *site; /* of all pending deliveries, or else of the last request; NULL: none */
+    struct site *site; /* of all pending requests, or else of the last request; NULL: none */
     bool site_changed; /* the request before was for another site */
 
-    int pending;         /* deliveries that are taken, but not finished */
+    int pending;         /* requests that are taken, but not finished */
     int pending_limit;   /* the largest batch that the types of the pending events allow */
     int batch_limit;     /* the largest batch to try; doubles with each full one that succeeds */
-    int64_t batch_again; /* clock_ms until which deliveries are taken one by one */
+    int64_t batch_again; /* clock_ms until which requests are taken one by one */
 
     bool never_spools;    /* responder_handle */
     bool skips_signature; /* responder_recover */
@@ -91,9 +91,9 @@ static struct conf_lookup variables_of(const struct http_request *request)
 }
 
 /* Sets responder->site to the site that the request names. After ST_OK it has a configuration. */
-static enum status find_site(struct responder *responder, struct delivery *d)
+static enum status find_site(struct responder *responder, struct request *r)
 {
-    const struct conf_lookup variables = variables_of(d->request);
+    const struct conf_lookup variables = variables_of(r->http);
     const struct site *previous = responder->site;
     enum status status;
 
@@ -102,51 +102,51 @@ static enum status find_site(struct responder *responder, struct delivery *d)
     status = sites_find(responder->sites, &variables, &responder->site);
     responder->site_changed = previous != NULL && previous != responder->site;
     if (responder->site != NULL && responder->site->conf == NULL)
-        d->conf_error = responder->site->error;
-    d->hides_path = status == ST_PATH; /* an unknown site's path may hold its secret */
+        r->conf_error = responder->site->error;
+    r->hides_path = status == ST_PATH; /* an unknown site's path may hold its secret */
     return status;
 }
 
 /* Completes a reply whose status is set, in the form that the endpoint's provider expects. */
-static void fill_reply(const struct delivery *d)
+static void fill_reply(const struct request *r)
 {
-    const struct conf_endpoint *endpoint = d->endpoint;
-    struct http_reply *reply = d->reply;
+    const struct conf_endpoint *endpoint = r->endpoint;
+    struct http_reply *reply = r->reply;
 
-    reply->outcome = outcome_word(d->challenge != NULL ? OUTCOME_IGNORED : d->result.outcome);
+    reply->outcome = outcome_word(r->challenge != NULL ? OUTCOME_IGNORED : r->result.outcome);
     if (endpoint == NULL)
         return;
     reply->wants_401 = endpoint->wants_401;
     reply->basic = endpoint->wrong == NULL && endpoint->wants_401 &&
                    strcasecmp(endpoint->policy.scheme->prefix, "Basic") == 0;
-    reply->wants_204 = endpoint->wants_204 && d->challenge == NULL;
+    reply->wants_204 = endpoint->wants_204 && r->challenge == NULL;
     reply->text = endpoint->reply;
     if (status_http(reply->status) >= 500)
         reply->failure_code = conf_failure_code(endpoint, status_http(reply->status));
     else if (conf_retries_rejection(endpoint, reply->status))
         reply->failure_code = conf_failure_code(endpoint, 503);
-    if (reply->status == ST_OK && d->challenge != NULL &&
-        (endpoint->policy.scheme->challenge != NULL || challenge_by_options(d->request)))
-        reply->status = challenge_response(&endpoint->policy, d->request, d->event.doc, reply);
+    if (reply->status == ST_OK && r->challenge != NULL &&
+        (endpoint->policy.scheme->challenge != NULL || challenge_by_options(r->http)))
+        reply->status = challenge_response(&endpoint->policy, r->http, r->event.doc, reply);
 }
 
-/* Every delivery ends here, stored or not: completes its reply, logs and counts it, and frees d. */
-static void end_delivery(struct responder *responder, struct delivery *d)
+/* Every request ends here, stored or not: completes its reply, logs and counts it, and frees r. */
+static void end_request(struct responder *responder, struct request *r)
 {
     struct site *site = responder->site;
 
-    fill_reply(d);
-    test_reply_explain(d);
-    report_log_response(d);
+    fill_reply(r);
+    test_reply_explain(r);
+    report_log_response(r);
     if (site != NULL)
-        report_count_response(d, site->conf, &site->counts);
-    if (d->body.len > LARGE_BODY)
+        report_count_response(r, site->conf, &site->counts);
+    if (r->body.len > LARGE_BODY)
         responder->needs_trim = true;
-    delivery_release(d);
-    free(d);
+    request_release(r);
+    free(r);
 }
 
-/* Serves a request that is not a POST, unless it is a provider's delivery: then it returns false. A
+/* Serves a request that is not a POST, unless it carries an event: then it returns false. A
  * GET or HEAD may be a health check, or a challenge with which a provider tests the URL, as may an
  * OPTIONS request. None is counted, and a successful health check is not logged. */
 static bool serve_other_method(struct responder *responder, struct http_request *request,
@@ -154,69 +154,69 @@ static bool serve_other_method(struct responder *responder, struct http_request 
 {
     bool reads = http_method_is(request, "GET") || http_method_is(request, "HEAD");
     bool is_healthz = reads && healthz_requested(request);
-    struct delivery d;
+    struct request r;
 
-    delivery_init(&d, request, reply);
+    request_init(&r, request, reply);
     reply->status = ST_METHOD;
     if (is_healthz) {
-        reply->status = find_site(responder, &d);
+        reply->status = find_site(responder, &r);
         if (reply->status == ST_OK)
-            reply->status = healthz_check(responder->site, &d);
-    } else if (find_site(responder, &d) == ST_OK) {
-        reply->status = intake_challenge(responder->site->conf, &d);
-        if (reply->status == ST_METHOD && intake_is_delivery(responder->site->conf, &d)) {
-            delivery_release(&d);
+            reply->status = healthz_check(responder->site, &r);
+    } else if (find_site(responder, &r) == ST_OK) {
+        reply->status = intake_challenge(responder->site->conf, &r);
+        if (reply->status == ST_METHOD && intake_has_event(responder->site->conf, &r)) {
+            request_release(&r);
             return false;
         }
-        fill_reply(&d);
+        fill_reply(&r);
     }
     if (reads && responder->site != NULL)
         responder->site->drain_requested = true;
     reply->head = reply->status == ST_OK && http_method_is(request, "HEAD");
     if (!is_healthz || reply->status != ST_OK)
-        report_log_response(&d);
-    delivery_release(&d);
+        report_log_response(&r);
+    request_release(&r);
     return true;
 }
 
-static void add_pending(struct responder *responder, const struct delivery *d)
+static void add_pending(struct responder *responder, const struct request *r)
 {
-    int limit = breaker_suspects(responder->site, d) ? 1 : batch_room(&responder->site->store, d);
+    int limit = breaker_suspects(responder->site, r) ? 1 : batch_room(&responder->site->store, r);
 
     if (responder->pending == 0 || limit < responder->pending_limit)
         responder->pending_limit = limit;
     responder->pending++;
 }
 
-/* Step 1. Returns the verified delivery, which is then pending; NULL: the reply is complete. */
+/* Step 1. Returns the verified request, which is then pending; NULL: the reply is complete. */
 void *responder_take(void *self, struct http_request *request, struct http_reply *reply)
 {
     struct responder *responder = self;
-    struct delivery *d;
+    struct request *r;
 
     buf_init(&reply->body, REPLY_BODY_MAX);
     if (!http_method_is(request, "POST") && serve_other_method(responder, request, reply))
         return NULL;
-    d = malloc(sizeof(*d));
-    if (d == NULL) {
+    r = malloc(sizeof(*r));
+    if (r == NULL) {
         reply->status = ST_NOMEM;
         log_say("out of memory");
         return NULL;
     }
-    delivery_init(d, request, reply);
-    reply->status = find_site(responder, d);
+    request_init(r, request, reply);
+    reply->status = find_site(responder, r);
     if (reply->status == ST_OK)
-        reply->status = intake_delivery(responder->site->conf, d, responder->skips_signature);
+        reply->status = intake_request(responder->site->conf, r, responder->skips_signature);
     if (reply->status == ST_OK && responder->recovered_us > 0)
-        reply->status = delivery_note_arrival(d, responder->recovered_us);
-    if (responder->site != NULL && (reply->status == ST_OK || d->endpoint == NULL))
+        reply->status = request_note_arrival(r, responder->recovered_us);
+    if (responder->site != NULL && (reply->status == ST_OK || r->endpoint == NULL))
         responder->site->drain_requested = true;
-    if (reply->status != ST_OK || d->challenge != NULL) { /* there is no event to store */
-        end_delivery(responder, d);
+    if (reply->status != ST_OK || r->challenge != NULL) { /* there is no event to store */
+        end_request(responder, r);
         return NULL;
     }
-    add_pending(responder, d);
-    return d;
+    add_pending(responder, r);
+    return r;
 }
 
 /* Returns whether the transport should accept another request before step 2. */
@@ -232,7 +232,7 @@ bool responder_has_room(void *self)
            responder->pending < responder->pending_limit && clock_left(responder->batch_again) == 0;
 }
 
-/* A batch goes to one database, so a request can join only deliveries of its own site. */
+/* A batch goes to one database, so a request can join only others of its own site. */
 bool responder_joins(void *self, const struct http_request *request)
 {
     const struct conf_lookup variables = variables_of(request);
@@ -252,71 +252,71 @@ static void adjust_batch_limit(struct responder *responder, int count, bool succ
     }
 }
 
-/* Lists the deliveries that may be in a batch, and returns their count. */
+/* Lists the requests that may be in a batch, and returns their count. */
 static int choose_batch(const struct site *site, void *const *taken, int count,
-                        struct delivery **deliveries)
+                        struct request **requests)
 {
     int chosen = 0;
 
     for (int i = 0; i < count; i++) {
-        struct delivery *d = taken[i];
+        struct request *r = taken[i];
 
-        d->gathered = count > 1;
-        if (!breaker_suspects(site, d))
-            deliveries[chosen++] = d;
+        r->gathered = count > 1;
+        if (!breaker_suspects(site, r))
+            requests[chosen++] = r;
     }
     return chosen;
 }
 
-/* Step 2. Sets `stored` in each delivery that the batch has committed. */
+/* Step 2. Sets `stored` in each request that the batch has committed. */
 void responder_store(void *self, void *const *taken, int count)
 {
-    struct delivery *deliveries[HTTP_BATCH_MAX];
+    struct request *requests[HTTP_BATCH_MAX];
     struct responder *responder = self;
     struct site *site = responder->site;
     struct breaker breaker;
     bool succeeded;
 
-    count = choose_batch(site, taken, count, deliveries);
+    count = choose_batch(site, taken, count, requests);
     if (count == 0 || !batch_helps(&site->store, count) || spool_in_outage(site->conf))
         return;
     if (!breaker_enter(&breaker, site, BREAKER_BATCH, NULL))
         return;
-    succeeded = batch_store(site->db, &site->store, deliveries, count);
+    succeeded = batch_store(site->db, &site->store, requests, count);
     adjust_batch_limit(responder, count, succeeded);
 
     /* The circuit breaker is told only of a quick success. After a failure, step 3 tries each
-     * delivery on its own and reports how that ends. */
-    if (deliveries[0]->stored && !breaker.stalled)
+     * request on its own and reports how that ends. */
+    if (requests[0]->stored && !breaker.stalled)
         breaker_leave(&breaker, ST_OK, "");
     else
         breaker_cancel(&breaker);
 }
 
-/* Returns ST_OK once the delivery is committed or flushed to the spool. */
-static enum status store_alone(struct responder *responder, struct delivery *d)
+/* Returns ST_OK once the request is committed or flushed to the spool. */
+static enum status store_alone(struct responder *responder, struct request *r)
 {
     struct site *site = responder->site;
 
     if (responder->never_spools)
-        return store(site->db, &site->store, d);
-    return store_or_spool(site, d);
+        return store(site->db, &site->store, r);
+    return store_or_spool(site, r);
 }
 
 /* Step 3. The transport first calls this without may_block for the whole batch, so that committed
- * deliveries get their responses without waiting for those that must be stored alone. */
+ * requests get their responses without waiting for those that must be stored alone. */
 bool responder_finish(void *self, void *taken, bool may_block)
 {
     struct responder *responder = self;
-    struct delivery *d = taken;
+    struct request *r = taken;
 
-    if (!d->stored) {
+    if (!r->stored) {
         if (!may_block)
             return false;
-        d->reply->status = store_alone(responder, d);
+        r->reply->status = store_alone(responder, r);
     }
-    batch_note_result(&responder->site->store, d);
-    end_delivery(responder, d);
+    batch_note_result(&responder->site->store, r);
+    end_request(responder, r);
     responder->pending--;
     return true;
 }
@@ -408,7 +408,7 @@ static void assistant_drop(void *self, void *taken)
 {
     struct responder *responder = self;
 
-    delivery_release(taken);
+    request_release(taken);
     free(taken);
     responder->pending--;
 }

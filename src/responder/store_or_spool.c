@@ -26,7 +26,7 @@ static bool open_spool(struct spool *spool, const struct conf *conf,
 
 /* Returns whether a known outage continues. One process at a time probes, and only briefly: a
  * database that hangs must not occupy the processes that other sites need. */
-static bool outage_continues(const struct spool *spool, struct db *db, struct delivery *d)
+static bool outage_continues(const struct spool *spool, struct db *db, struct request *r)
 {
     int64_t age = spool_marker_age(spool, SPOOL_OUTAGE);
 
@@ -41,48 +41,48 @@ static bool outage_continues(const struct spool *spool, struct db *db, struct de
         return false;
     }
     spool_mark(spool, SPOOL_OUTAGE);
-    d->db_error = db_error(db);
+    r->db_error = db_error(db);
     return true;
 }
 
-/* Returns true once the delivery is flushed to disk, with OUTCOME_SPOOLED as its result. */
-static bool write_to_spool(struct spool *spool, const char *site, struct delivery *d)
+/* Returns true once the request is flushed to disk, with OUTCOME_SPOOLED as its result. */
+static bool write_to_spool(struct spool *spool, const char *site, struct request *r)
 {
-    int64_t arrived_us = clock_wall_us() - (clock_ms() - d->began) * 1000;
+    int64_t arrived_us = clock_wall_us() - (clock_ms() - r->began) * 1000;
     struct buf content;
     enum status status;
     bool written;
 
     buf_init(&content,
              spool->conf->max_size < SPOOL_FILE_MAX ? spool->conf->max_size : SPOOL_FILE_MAX);
-    status = spool_record_format(d, site, arrived_us, &content);
+    status = spool_record_format(r, site, arrived_us, &content);
     written = status == ST_OK ? spool_write(spool, arrived_us, &content)
                               : spool_fail(spool, 0, status_text(status));
     buf_release(&content);
-    if (written && db_disk_full(d->db_error))
+    if (written && db_disk_full(r->db_error))
         spool_mark(spool, SPOOL_NO_SPACE);
     if (written) {
-        d->result = (struct receive_result){.outcome = OUTCOME_SPOOLED};
-        snprintf(d->result.failure, sizeof(d->result.failure), "%s",
-                 d->db_error[0] != '\0' ? d->db_error : status_text(ST_DB_DOWN));
+        r->result = (struct receive_result){.outcome = OUTCOME_SPOOLED};
+        snprintf(r->result.failure, sizeof(r->result.failure), "%s",
+                 r->db_error[0] != '\0' ? r->db_error : status_text(ST_DB_DOWN));
     }
     return written;
 }
 
-static enum breaker_use breaker_use_of(const struct delivery *d)
+static enum breaker_use breaker_use_of(const struct request *r)
 {
-    if (store_is_last_chance(d))
+    if (store_is_last_chance(r))
         return BREAKER_LAST_CHANCE;
-    return d->endpoint->mode == MODE_SYNC ? BREAKER_DELIVERY : BREAKER_DEFERRABLE;
+    return r->endpoint->mode == MODE_SYNC ? BREAKER_DELIVERY : BREAKER_DEFERRABLE;
 }
 
-/* Fails a delivery with the error that opened the circuit. */
-static enum status deny(const struct breaker *breaker, struct delivery *d)
+/* Fails a request with the error that opened the circuit. */
+static enum status deny(const struct breaker *breaker, struct request *r)
 {
-    static char error[DB_ERROR_MAX]; /* read before the next delivery is stored */
+    static char error[DB_ERROR_MAX]; /* read before the next request is stored */
 
     snprintf(error, sizeof(error), "%s (circuit breaker open)", breaker->last.error);
-    d->db_error = error;
+    r->db_error = error;
     return breaker->last.status;
 }
 
@@ -91,24 +91,24 @@ static bool allows_retry(void *breaker, bool *pause)
     return breaker_allows_retry(breaker, pause);
 }
 
-/* Commits the delivery with store, unless the circuit breaker or the spool's marker knows of an
- * outage: then d->tries stays 0. spool is used only if d->spoolable. */
-static enum status try_database(const struct spool *spool, struct site *site, struct delivery *d)
+/* Commits the request with store, unless the circuit breaker or the spool's marker knows of an
+ * outage: then r->tries stays 0. spool is used only if r->spoolable. */
+static enum status try_database(const struct spool *spool, struct site *site, struct request *r)
 {
     struct breaker breaker;
     enum status status = ST_DB_DOWN;
 
-    if (!breaker_enter(&breaker, site, breaker_use_of(d), d))
-        return deny(&breaker, d);
-    if (!d->spoolable || !outage_continues(spool, site->db, d)) {
+    if (!breaker_enter(&breaker, site, breaker_use_of(r), r))
+        return deny(&breaker, r);
+    if (!r->spoolable || !outage_continues(spool, site->db, r)) {
         const struct store_limits limits = {breaker.defers, allows_retry, &breaker};
 
-        d->limits = &limits;
-        status = store(site->db, &site->store, d);
-        d->limits = NULL;
+        r->limits = &limits;
+        status = store(site->db, &site->store, r);
+        r->limits = NULL;
     }
-    if (d->tries > 0 || breaker.stalled)
-        breaker_leave(&breaker, status, d->result.failure);
+    if (r->tries > 0 || breaker.stalled)
+        breaker_leave(&breaker, status, r->result.failure);
     else
         breaker_cancel(&breaker);
     return status;
@@ -126,29 +126,29 @@ static bool belongs_in_spool(const struct conf_endpoint *e, enum status status)
 /* Tries the database, then the spool. If the database was skipped because of a known outage and the
  * spool fails too, the database gets an attempt after all. */
 static enum status try_database_then_spool(struct spool *spool, struct site *site,
-                                           struct delivery *d)
+                                           struct request *r)
 {
-    enum status status = try_database(spool, site, d);
+    enum status status = try_database(spool, site, r);
 
-    if (!d->spoolable || !belongs_in_spool(d->endpoint, status))
+    if (!r->spoolable || !belongs_in_spool(r->endpoint, status))
         return status;
-    if (d->tries > 0 && !db_connected(site->db))
+    if (r->tries > 0 && !db_connected(site->db))
         spool_mark(spool, SPOOL_OUTAGE);
-    if (write_to_spool(spool, site->conf->site, d))
+    if (write_to_spool(spool, site->conf->site, r))
         return ST_OK;
-    d->spoolable = false;
-    return d->tries == 0 ? try_database(spool, site, d) : status;
+    r->spoolable = false;
+    return r->tries == 0 ? try_database(spool, site, r) : status;
 }
 
-enum status store_or_spool(struct site *site, struct delivery *d)
+enum status store_or_spool(struct site *site, struct request *r)
 {
     enum status status;
     struct spool spool;
 
-    if (site->conf->spool.path == NULL || !d->endpoint->spools)
-        return try_database(NULL, site, d);
-    d->spoolable = open_spool(&spool, site->conf, d->request, d->body.len);
-    status = try_database_then_spool(&spool, site, d);
+    if (site->conf->spool.path == NULL || !r->endpoint->spools)
+        return try_database(NULL, site, r);
+    r->spoolable = open_spool(&spool, site->conf, r->http, r->body.len);
+    status = try_database_then_spool(&spool, site, r);
     if (spool.error[0] != '\0' && (status != ST_OK || clock_left(site->next_spool_warning) == 0)) {
         log_say("spool %s: %s", spool.conf->path, spool.error);
         site->next_spool_warning = clock_ms() + WARN_EACH_MS;

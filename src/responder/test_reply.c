@@ -2,15 +2,15 @@
 
 enum { VALUE_MAX = 500 };
 
-static const char *error_of(const struct delivery *d)
+static const char *error_of(const struct request *r)
 {
-    if (d->reply->status != ST_OK)
-        return d->db_error[0] != '\0' ? d->db_error : d->api_error;
-    if (d->result.outcome == OUTCOME_SPOOLED)
-        return d->db_error;
-    if (d->result.outcome == OUTCOME_PARKED && d->result.failure[0] == '\0')
-        return d->result.parked.why;
-    return d->result.failure;
+    if (r->reply->status != ST_OK)
+        return r->db_error[0] != '\0' ? r->db_error : r->api_error;
+    if (r->result.outcome == OUTCOME_SPOOLED)
+        return r->db_error;
+    if (r->result.outcome == OUTCOME_PARKED && r->result.failure[0] == '\0')
+        return r->result.parked.why;
+    return r->result.failure;
 }
 
 static void add_header(struct buf *out, const char *name, const char *value)
@@ -23,26 +23,26 @@ static void add_header(struct buf *out, const char *name, const char *value)
     buf_text(out, "\r\n");
 }
 
-static void add_key(const struct delivery *d, struct buf *out)
+static void add_key(const struct request *r, struct buf *out)
 {
     struct event first = {0};
 
-    if (d->elements.get == NULL)
-        add_header(out, "Hookonce-Event-Id", delivery_key(d, 0, &d->event));
-    else if (d->elements.count > 0 && d->elements.get(d->elements.self, 0, &first) == ST_OK)
-        add_header(out, "Hookonce-Event-Id", delivery_key(d, 0, &first));
+    if (r->elements.get == NULL)
+        add_header(out, "Hookonce-Event-Id", request_key(r, 0, &r->event));
+    else if (r->elements.count > 0 && r->elements.get(r->elements.self, 0, &first) == ST_OK)
+        add_header(out, "Hookonce-Event-Id", request_key(r, 0, &first));
     event_release(&first);
 }
 
-void test_reply_explain(const struct delivery *d)
+void test_reply_explain(const struct request *r)
 {
-    struct buf *out = &d->reply->body;
+    struct buf *out = &r->reply->body;
 
-    if (!d->test || d->verified == NULL || d->endpoint == NULL || d->challenge != NULL)
+    if (!r->test || r->verified == NULL || r->endpoint == NULL || r->challenge != NULL)
         return;
-    add_key(d, out);
-    if (d->tenant == NULL) /* a tenant's secret is known outside the site */
-        add_header(out, "Hookonce-Error", error_of(d));
+    add_key(r, out);
+    if (r->tenant == NULL) /* a tenant's secret is known outside the site */
+        add_header(out, "Hookonce-Error", error_of(r));
     if (!buf_failed(out))
-        d->reply->header = out->data;
+        r->reply->header = out->data;
 }

@@ -4,14 +4,14 @@
 #include "common/digest.h"
 #include "common/log.h"
 #include "http/http.h"
-#include "inbox/delivery.h"
+#include "inbox/request.h"
 #include "pool.h"
 #include "postgres/db_place.h"
 
 #include <stdio.h>
 
 enum {
-    COOL_DOWN_MS = 2000, /* after a failed delivery, before the next probes the same circuit */
+    COOL_DOWN_MS = 2000, /* after a failed request, before the next probes the same circuit */
     PROBE_MS = 2000,     /* between two probes of any circuits, divided by the pool's processes */
     HANG_MS = 2000,      /* a failure after so long is evidence of a hang */
     EVIDENCE_MS = 30000, /* for which hangs of two sites count as evidence against all sites */
@@ -34,12 +34,12 @@ static uint64_t server_key(const struct conf *conf)
     return ~(digest_quick(place.host) * 31 + digest_quick(place.port));
 }
 
-/* An endpoint's lists count as one type, and so does all of a site's work that is no delivery. */
-static uint64_t type_key(uint64_t site, const struct delivery *d)
+/* An endpoint's lists count as one type, and so does all of a site's work that is no request. */
+static uint64_t type_key(uint64_t site, const struct request *r)
 {
-    const char *type = d != NULL && d->event.type != NULL ? d->event.type : "";
+    const char *type = r != NULL && r->event.type != NULL ? r->event.type : "";
 
-    return (site * 31 + digest_quick(d != NULL ? d->endpoint->name : "")) * 31 + digest_quick(type);
+    return (site * 31 + digest_quick(r != NULL ? r->endpoint->name : "")) * 31 + digest_quick(type);
 }
 
 static bool is_hung(const struct breaker *b)
@@ -137,11 +137,11 @@ static void read_circuits(struct breaker *b)
 }
 
 bool breaker_enter(struct breaker *b, struct site *site, enum breaker_use use,
-                   const struct delivery *d)
+                   const struct request *r)
 {
     *b = (struct breaker){.site = site, .use = use, .site_key = site_key(site->conf)};
-    b->key = b->type_key = type_key(b->site_key, d);
-    b->event = d != NULL && d->event.id != NULL ? digest_quick(d->event.id) : 0;
+    b->key = b->type_key = type_key(b->site_key, r);
+    b->event = r != NULL && r->event.id != NULL ? digest_quick(r->event.id) : 0;
     b->began = clock_ms();
     pool_serve(b->site_key);
     read_circuits(b);
@@ -288,9 +288,9 @@ bool breaker_allows_retry(struct breaker *b, bool *pause)
     return !b->ended_early;
 }
 
-bool breaker_suspects(const struct site *site, const struct delivery *d)
+bool breaker_suspects(const struct site *site, const struct request *r)
 {
-    return circuits_in_use() && circuit_has_failed(type_key(site_key(site->conf), d));
+    return circuits_in_use() && circuit_has_failed(type_key(site_key(site->conf), r));
 }
 
 bool breaker_is_wary(const struct site *site)

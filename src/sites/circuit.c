@@ -12,7 +12,7 @@ enum {
     SLOW_MS = 3600000,   /* for which a slow success counts */
 };
 
-/* Only a key with recent failures or slow deliveries has one. The layout is the format
+/* Only a key with recent failures or slow requests has one. The layout is the format
  * of the shared map "circuits", which processes of different releases may use at the same time. */
 struct circuit {
     _Atomic uint64_t key;

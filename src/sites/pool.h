@@ -34,7 +34,7 @@ struct pool_survey pool_survey(uint64_t circuit);
 enum pool_mark {
     POOL_FAILURE,    /* a circuit recorded a failure */
     POOL_HANG,       /* attempts of two sites failed after a long wait */
-    POOL_PROBE,      /* a delivery began to probe an open circuit */
+    POOL_PROBE,      /* a request began to probe an open circuit */
     POOL_BACKGROUND, /* work between requests began to probe one */
     POOL_MARKS
 };

@@ -19,7 +19,7 @@ enum {
     FILE_CHECK_MS = 1000, /* between two checks for changed files */
     LOGIN_MS = 1000,      /* to try a new database; doubles after each timeout */
     LOGIN_MAX_MS = 4000,
-    /* Deliveries wait for a login, so a timeout is followed by a pause this many times as long. */
+    /* Requests wait for a login, so a timeout is followed by a pause this many times as long. */
     LOGIN_PAUSE = 5,
 };
 

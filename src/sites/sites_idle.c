@@ -99,7 +99,7 @@ static const char *name_source(void *conf, const char *name)
     return strcmp(name, "HOOKONCE_CONF") == 0 ? ((const struct conf *)conf)->source : NULL;
 }
 
-/* A corrected password must not wait for a request while deliveries are spooled, nor may the
+/* A corrected password must not wait for a request while events are spooled, nor may the
  * report of a rejected login be renewed unchecked. So the configuration is reloaded if it needs no
  * request variables. */
 static void reload_while_idle(struct sites *sites, struct slot *slot)

@@ -229,7 +229,7 @@ int64_t spool_marker_age(const struct spool *s, const char *marker)
     return fstatat(s->fd, marker, &st, AT_SYMLINK_NOFOLLOW) == 0 ? idle_ms(&st) : INT64_MAX;
 }
 
-/* The file "usage" saves listing the spool for each delivery. It expires, so a crash or a manual
+/* The file "usage" saves listing the spool for each request. It expires, so a crash or a manual
  * change leaves it wrong only briefly. */
 struct usage_cache {
     int64_t counted; /* clock_wall */

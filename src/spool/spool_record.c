@@ -28,7 +28,7 @@ static void put_text(struct buf *out, const char *text)
     put_bytes(out, text, text == NULL ? 0 : strlen(text));
 }
 
-static void put_event(const struct delivery *d UNUSED, int i UNUSED, const struct event *e,
+static void put_event(const struct request *r UNUSED, int i UNUSED, const struct event *e,
                       struct buf *out)
 {
     put_text(out, e->id);
@@ -41,22 +41,22 @@ static void put_event(const struct delivery *d UNUSED, int i UNUSED, const struc
     put_bytes(out, e->raw, e->raw_len);
 }
 
-static enum status put_events(struct buf *out, const struct delivery *d)
+static enum status put_events(struct buf *out, const struct request *r)
 {
-    bool is_list = d->elements.get != NULL;
+    bool is_list = r->elements.get != NULL;
     enum status status;
 
-    buf_format(out, "%d\n%d\n", is_list, is_list ? d->elements.count : 1);
-    status = delivery_describe(d, put_event, out);
-    if (d->signature.digest_len > 0 || conf_recurs(d->endpoint, NULL)) {
-        put_bytes(out, (const char *)d->signature.digest, d->signature.digest_len);
-        buf_format(out, "%d\n%" PRId64 "\n", d->signature.late,
-                   d->signature.age > 0 ? d->signature.age : 0);
+    buf_format(out, "%d\n%d\n", is_list, is_list ? r->elements.count : 1);
+    status = request_describe(r, put_event, out);
+    if (r->signature.digest_len > 0 || conf_recurs(r->endpoint, NULL)) {
+        put_bytes(out, (const char *)r->signature.digest, r->signature.digest_len);
+        buf_format(out, "%d\n%" PRId64 "\n", r->signature.late,
+                   r->signature.age > 0 ? r->signature.age : 0);
     }
     return buf_failed(out) ? buf_status(out, ST_TOO_LARGE) : status;
 }
 
-enum status spool_record_format(const struct delivery *d, const char *site, int64_t arrived_us,
+enum status spool_record_format(const struct request *r, const char *site, int64_t arrived_us,
                                 struct buf *out)
 {
     unsigned char checksum[DIGEST_MAX];
@@ -65,11 +65,11 @@ enum status spool_record_format(const struct delivery *d, const char *site, int6
     buf_format(out, "%s%d\n", magic, site != NULL ? FORMAT_WITH_SITE : FORMAT);
     if (site != NULL)
         put_text(out, site);
-    put_text(out, d->endpoint->policy.scheme->provider);
-    put_text(out, d->endpoint->name);
+    put_text(out, r->endpoint->policy.scheme->provider);
+    put_text(out, r->endpoint->name);
     buf_format(out, "%" PRId64 "\n", arrived_us);
-    put_text(out, d->context.data);
-    status = put_events(out, d);
+    put_text(out, r->context.data);
+    status = put_events(out, r);
     if (status == ST_OK)
         status = digest_plain(DIGEST_SHA256, out->data, out->len, checksum);
     if (status != ST_OK)
@@ -162,13 +162,13 @@ static enum spool_parse open_envelope(const struct buf *content, struct cursor *
     return digest_equal(checksum, c->end, CHECKSUM_LEN) ? RECORD_OK : RECORD_CORRUPT;
 }
 
-static void index_events(struct cursor *c, struct spool_record *r)
+static void index_events(struct cursor *c, struct spool_record *record)
 {
     struct event event;
 
-    buf_init(&r->cursors, SIZE_MAX - 1);
-    for (int i = 0; i < r->count && !c->failed; i++) {
-        buf_add(&r->cursors, c, sizeof(*c));
+    buf_init(&record->cursors, SIZE_MAX - 1);
+    for (int i = 0; i < record->count && !c->failed; i++) {
+        buf_add(&record->cursors, c, sizeof(*c));
         get_event(c, &event);
     }
 }
@@ -185,75 +185,75 @@ static void get_signature(struct cursor *c, struct scheme_facts *signature)
         c->failed = true;
 }
 
-enum spool_parse spool_record_parse(const struct buf *content, struct spool_record *r)
+enum spool_parse spool_record_parse(const struct buf *content, struct spool_record *record)
 {
     struct cursor c;
     enum spool_parse result;
 
-    memset(r, 0, sizeof(*r));
-    result = open_envelope(content, &c, &r->site);
+    memset(record, 0, sizeof(*record));
+    result = open_envelope(content, &c, &record->site);
     if (result != RECORD_OK)
         return result;
-    r->provider = get_text(&c);
-    r->endpoint = get_text(&c);
-    r->arrived_us = get_number(&c, INT64_MAX);
-    r->context = get_text(&c);
-    r->is_list = get_number(&c, 1) != 0;
-    r->count = (int)get_number(&c, INT_MAX);
-    index_events(&c, r);
+    record->provider = get_text(&c);
+    record->endpoint = get_text(&c);
+    record->arrived_us = get_number(&c, INT64_MAX);
+    record->context = get_text(&c);
+    record->is_list = get_number(&c, 1) != 0;
+    record->count = (int)get_number(&c, INT_MAX);
+    index_events(&c, record);
     if (c.at != c.end)
-        get_signature(&c, &r->signature);
-    if (c.failed || c.at != c.end || r->provider == NULL || r->endpoint == NULL ||
-        (!r->is_list && r->count != 1))
+        get_signature(&c, &record->signature);
+    if (c.failed || c.at != c.end || record->provider == NULL || record->endpoint == NULL ||
+        (!record->is_list && record->count != 1))
         return RECORD_CORRUPT;
-    return buf_failed(&r->cursors) ? RECORD_NOMEM : RECORD_OK;
+    return buf_failed(&record->cursors) ? RECORD_NOMEM : RECORD_OK;
 }
 
 /* Parses the i-th event again, then overwrites what parsing derived with the stored fields. */
 static enum status restore_event(void *self, int i, struct event *event)
 {
-    const struct spool_record *r = self;
-    struct cursor first = ((const struct cursor *)r->cursors.data)[i], again = first;
+    const struct spool_record *record = self;
+    struct cursor first = ((const struct cursor *)record->cursors.data)[i], again = first;
     struct event saved;
     enum status status;
 
     get_event(&first, &saved);
-    status = event_restore(r->scheme, saved.id, saved.type, saved.text, event);
+    status = event_restore(record->scheme, saved.id, saved.type, saved.text, event);
     get_event(&again, event);
     return status;
 }
 
-/* Notes how long the delivery waited in the spool. The duplicate window of a recurring event starts
+/* Notes how long the request waited in the spool. The duplicate window of a recurring event starts
  * at its arrival, not at its replay, so its receipt stores that time. */
-static enum status note_wait(const struct spool_record *r, struct delivery *d)
+static enum status note_wait(const struct spool_record *record, struct request *r)
 {
-    int64_t waited_us = clock_wall_us() - r->arrived_us;
+    int64_t waited_us = clock_wall_us() - record->arrived_us;
     char member[48];
 
-    d->spooled_ms = waited_us > 0 ? waited_us / 1000 : 0;
-    snprintf(member, sizeof(member), "\"spooled_ms\":%" PRId64, d->spooled_ms);
-    return conf_recurs(d->endpoint, NULL) ? delivery_add_context(d, member) : ST_OK;
+    r->spooled_ms = waited_us > 0 ? waited_us / 1000 : 0;
+    snprintf(member, sizeof(member), "\"spooled_ms\":%" PRId64, r->spooled_ms);
+    return conf_recurs(r->endpoint, NULL) ? request_add_context(r, member) : ST_OK;
 }
 
-enum status spool_record_restore(struct spool_record *r, struct delivery *d)
+enum status spool_record_restore(struct spool_record *record, struct request *r)
 {
-    r->scheme = d->endpoint->policy.scheme;
-    d->replayed = true;
-    d->signature = r->signature;
-    buf_init(&d->context, SIZE_MAX - 1);
-    if (r->context != NULL)
-        buf_text(&d->context, r->context);
-    if (buf_failed(&d->context) || note_wait(r, d) != ST_OK)
+    record->scheme = r->endpoint->policy.scheme;
+    r->replayed = true;
+    r->signature = record->signature;
+    buf_init(&r->context, SIZE_MAX - 1);
+    if (record->context != NULL)
+        buf_text(&r->context, record->context);
+    if (buf_failed(&r->context) || note_wait(record, r) != ST_OK)
         return ST_NOMEM;
-    if (!r->is_list)
-        return restore_event(r, 0, &d->event);
-    d->elements = (struct event_source){r->count, restore_event, r};
+    if (!record->is_list)
+        return restore_event(record, 0, &r->event);
+    r->elements = (struct event_source){record->count, restore_event, record};
     return ST_OK;
 }
 
-void spool_record_release(struct spool_record *r)
+void spool_record_release(struct spool_record *record)
 {
-    buf_release(&r->cursors);
+    buf_release(&record->cursors);
 }
 
 int spool_peek(const struct buf *content, char *endpoint, size_t size)

@@ -15,7 +15,7 @@
 #include <string.h>
 
 enum {
-    STEP_MS = 200,  /* of work in a long-running process, whose deliveries wait meanwhile */
+    STEP_MS = 200,  /* of work in a long-running process, whose requests wait meanwhile */
     CGI_MS = 3000,  /* of work after a plain CGI response */
     POLL_MS = 1000, /* between two steps */
     BACKOFF_MAX_MS = 4000,
@@ -85,28 +85,28 @@ static enum status handle_failure(struct pass *p, const struct spool_entry *entr
     return status == ST_OK ? set_aside(p, entry, SPOOL_RETRY, why) : status;
 }
 
-static void add_key(const struct delivery *d, int i, const struct event *event, struct buf *out)
+static void add_key(const struct request *r, int i, const struct event *event, struct buf *out)
 {
-    buf_format(out, "%s\n", delivery_key(d, i, event));
+    buf_format(out, "%s\n", request_key(r, i, event));
 }
 
-/* Logs a replayed delivery, and adds its arrival to the history of its receipts. */
-static void log_replayed(const struct pass *p, const struct spool_record *r,
-                         const struct delivery *d)
+/* Logs a replayed request, and adds its arrival to the history of its receipts. */
+static void log_replayed(const struct pass *p, const struct spool_record *record,
+                         const struct request *r)
 {
     struct log_line line;
     struct buf keys;
 
     buf_init(&keys, SIZE_MAX - 1);
     log_begin(&line);
-    log_add(&line, "endpoint", "%s", d->endpoint->name);
-    delivery_log_outcome(&line, d);
-    log_text(&line, "event", delivery_key(d, 0, &d->event));
-    log_text(&line, "type", d->event.type);
-    log_add(&line, "spooled", "%" PRId64 "s", (clock_wall_us() - r->arrived_us) / 1000000);
+    log_add(&line, "endpoint", "%s", r->endpoint->name);
+    request_log_outcome(&line, r);
+    log_text(&line, "event", request_key(r, 0, &r->event));
+    log_text(&line, "type", r->event.type);
+    log_add(&line, "spooled", "%" PRId64 "s", (clock_wall_us() - record->arrived_us) / 1000000);
     db_until(p->db, clock_ms() + QUERY_MS);
-    if (delivery_describe(d, add_key, &keys) != ST_OK || db_ready(p->db) != ST_OK ||
-        spool_db_note_arrival(p->db, d->endpoint, keys.data, r->arrived_us) != ST_OK)
+    if (request_describe(r, add_key, &keys) != ST_OK || db_ready(p->db) != ST_OK ||
+        spool_db_note_arrival(p->db, r->endpoint, keys.data, record->arrived_us) != ST_OK)
         log_text(&line, "history", db_error(p->db));
     line.level = LOG_NOTICE;
     log_end(&line);
@@ -114,25 +114,25 @@ static void log_replayed(const struct pass *p, const struct spool_record *r,
 }
 
 static enum status store_record(struct pass *p, const struct spool_entry *entry,
-                                struct spool_record *r, const struct conf_endpoint *endpoint)
+                                struct spool_record *record, const struct conf_endpoint *endpoint)
 {
     struct conf_endpoint adjusted = *endpoint;
-    struct delivery d;
+    struct request r;
     enum status status;
 
-    adjusted.name = r->endpoint; /* includes the tenant, which may have been removed since */
+    adjusted.name = record->endpoint; /* includes the tenant, which may have been removed since */
     if (p->forced && entry->dir == SPOOL_RETRY)
         adjusted.budget_ms = RETRY_MS; /* it may have failed for lack of time */
-    delivery_init(&d, NULL, NULL);
-    d.endpoint = &adjusted;
-    status = spool_record_restore(r, &d);
+    request_init(&r, NULL, NULL);
+    r.endpoint = &adjusted;
+    status = spool_record_restore(record, &r);
     if (status == ST_OK)
-        status = delivery_note_arrival(&d, r->arrived_us + p->clock_offset_us);
+        status = request_note_arrival(&r, record->arrived_us + p->clock_offset_us);
     if (status == ST_OK)
-        status = store(p->db, &p->state->store, &d);
+        status = store(p->db, &p->state->store, &r);
     if (status == ST_OK)
-        log_replayed(p, r, &d);
-    delivery_release(&d);
+        log_replayed(p, record, &r);
+    request_release(&r);
     if (status == ST_SIG_REUSED)
         return set_aside(p, entry, SPOOL_BAD, status_text(status));
     if (status != ST_OK)
@@ -144,16 +144,16 @@ static enum status store_record(struct pass *p, const struct spool_entry *entry,
 
 /* Finds the file's endpoint in the current configuration, and stores the file there. */
 static enum status route_record(struct pass *p, const struct spool_entry *entry,
-                                struct spool_record *r)
+                                struct spool_record *record)
 {
-    const struct conf_endpoint *e = conf_endpoint(p->conf, r->endpoint);
+    const struct conf_endpoint *e = conf_endpoint(p->conf, record->endpoint);
 
-    if (r->site != NULL && !site_file_belongs_to(p->conf->source, r->site))
+    if (record->site != NULL && !site_file_belongs_to(p->conf->source, record->site))
         return ST_OK; /* left to its own site, which shares the directory */
     if (e != NULL && e->wrong != NULL)
         return set_aside(p, entry, SPOOL_RETRY, e->wrong);
-    if (e != NULL && strcmp(e->policy.scheme->provider, r->provider) == 0)
-        return store_record(p, entry, r, e);
+    if (e != NULL && strcmp(e->policy.scheme->provider, record->provider) == 0)
+        return store_record(p, entry, record, e);
     if (p->conf->unknown != NULL) /* an unknown section may be this endpoint's, misspelt */
         return set_aside(p, entry, SPOOL_RETRY, p->conf->unknown);
     if (conf_changed(p->conf)) /* left to a process with the current configuration */
@@ -165,11 +165,11 @@ static enum status replay_content(struct pass *p, const struct spool_entry *entr
                                   const struct buf *content)
 {
     enum status status = ST_OK;
-    struct spool_record r;
+    struct spool_record record;
 
-    switch (spool_record_parse(content, &r)) {
+    switch (spool_record_parse(content, &record)) {
     case RECORD_OK:
-        status = route_record(p, entry, &r);
+        status = route_record(p, entry, &record);
         break;
     case RECORD_CORRUPT:
         status = set_aside(p, entry, SPOOL_BAD, "it is corrupt");
@@ -180,7 +180,7 @@ static enum status replay_content(struct pass *p, const struct spool_entry *entr
     case RECORD_NEWER: /* left to a process of the release that wrote it */
         break;
     }
-    spool_record_release(&r);
+    spool_record_release(&record);
     return status;
 }
 
@@ -391,7 +391,7 @@ int spool_replay_step(struct spool_replay *state, const struct conf *conf, struc
     state->disconnected = status != ST_OK && !db_connected(db);
     if (status != ST_OK)
         state->next = clock_ms() + spent + replay_delay_ms(state->failures++, status);
-    else /* deliveries get at least half of the time */
+    else /* requests get at least half of the time */
         state->next = clock_ms() + (p.unfinished ? spent : POLL_MS);
     if (status == ST_OK && p.needs_report)
         state->failures = 0;

@@ -120,7 +120,7 @@ static enum status write_last_events(struct record_list *events, int count, stru
 
 /* Counts the unresolved failures. First resolves those that have a receipt, if the events would not
  * fit beside them, or could be added to the row of an earlier outage. That is not done every time,
- * because it reads the inbox, and a lock on the inbox may be the very reason why deliveries fail.
+ * because it reads the inbox, and a lock on the inbox may be the very reason why requests fail.
  */
 static enum status count_open_failures(struct db *db, const struct record_list *events,
                                        int64_t *open)

@@ -201,7 +201,7 @@ static void save(int fd, struct header *header, const struct response_counts *fr
 }
 
 /* Returns whether the counts show something that a health check should see soon: a rejected, failed
- * or slow delivery. A stranger's 404 and test traffic can wait. */
+ * or slow request. A stranger's 404 and test traffic can wait. */
 static bool has_problem(const struct response_counts *counts)
 {
     const struct response_count *responses = counts->responses.records;

@@ -247,7 +247,7 @@ static bool has_protocol(const struct claims *claims, int i)
 }
 
 /* Repeats the step on which the receipt has failed before, if any, and runs the effect as a
- * delivery would have done. */
+ * request would have done. */
 static enum status apply_restored(struct db *db, const struct claim_policy *policy, bool recalls,
                                   struct receipt *receipt, struct event *event,
                                   struct receive_result *applied)

@@ -99,19 +99,19 @@ static const char *no_param(void *io UNUSED, const char *name UNUSED)
     return NULL;
 }
 
-/* Calls the provider as for a delivery of the stored payload. */
-static enum status follow_up(const struct event *stored, struct delivery *d)
+/* Calls the provider as for a request of the stored payload. */
+static enum status follow_up(const struct event *stored, struct request *r)
 {
     enum status status;
 
-    buf_init(&d->body, INT_MAX);
-    buf_add(&d->body, stored->text, stored->len);
-    status = buf_status(&d->body, ST_NOMEM);
+    buf_init(&r->body, INT_MAX);
+    buf_add(&r->body, stored->text, stored->len);
+    status = buf_status(&r->body, ST_NOMEM);
     if (status == ST_OK)
-        status = scheme_trust(&d->endpoint->policy, d->request, &d->body, &d->verified);
+        status = scheme_trust(&r->endpoint->policy, r->http, &r->body, &r->verified);
     if (status == ST_OK)
-        status = event_parse(d->verified, &d->event);
-    return status == ST_OK ? delivery_follow_up(d) : status;
+        status = event_parse(r->verified, &r->event);
+    return status == ST_OK ? request_follow_up(r) : status;
 }
 
 static enum status repeat_at(struct db *db, const struct db_limits *limits,
@@ -119,24 +119,24 @@ static enum status repeat_at(struct db *db, const struct db_limits *limits,
                              struct park *why, bool *replaced)
 {
     const struct http_request request = {.param = no_param};
-    struct delivery d;
+    struct request r;
     enum status status;
 
-    delivery_init(&d, &request, NULL);
-    d.endpoint = endpoint;
-    status = follow_up(event, &d);
+    request_init(&r, &request, NULL);
+    r.endpoint = endpoint;
+    status = follow_up(event, &r);
     if (status == ST_PROVIDER_API) { /* the provider will not retry, so this parks too */
-        snprintf(why->why, sizeof(why->why), "%s", d.api_error);
+        snprintf(why->why, sizeof(why->why), "%s", r.api_error);
         event->unreadable = why->why;
         status = ST_OK;
     } else if (status == ST_OK) {
-        event->unreadable = d.event.unreadable;
+        event->unreadable = r.event.unreadable;
         *replaced =
             event->unreadable == NULL && endpoint->policy.scheme->protocol == PROTOCOL_MOLLIE;
     }
     if (*replaced)
-        status = refetch_store(db, limits, endpoint, event->id, &d.event);
-    delivery_release(&d);
+        status = refetch_store(db, limits, endpoint, event->id, &r.event);
+    request_release(&r);
     return status;
 }
 

@@ -6,59 +6,60 @@
 
 #include <string.h>
 
-static void add_id(const struct delivery *d, int i, const struct event *event, struct buf *out)
+static void add_id(const struct request *r, int i, const struct event *event, struct buf *out)
 {
-    buf_format(out, "%s\n", delivery_key(d, i, event));
+    buf_format(out, "%s\n", request_key(r, i, event));
 }
 
-static bool same_ids(const struct delivery *d, struct spool_record *r)
+static bool same_ids(const struct request *r, struct spool_record *record)
 {
-    struct delivery again;
+    struct request again;
     struct buf a, b;
     bool same;
 
-    delivery_init(&again, NULL, NULL);
-    again.endpoint = d->endpoint;
+    request_init(&again, NULL, NULL);
+    again.endpoint = r->endpoint;
     buf_init(&a, 1 << 24);
     buf_init(&b, 1 << 24);
-    same = spool_record_restore(r, &again) == ST_OK && delivery_describe(d, add_id, &a) == ST_OK &&
-           delivery_describe(&again, add_id, &b) == ST_OK &&
-           (r->count == 0 || strcmp(a.data, b.data) == 0);
+    same = spool_record_restore(record, &again) == ST_OK &&
+           request_describe(r, add_id, &a) == ST_OK &&
+           request_describe(&again, add_id, &b) == ST_OK &&
+           (record->count == 0 || strcmp(a.data, b.data) == 0);
     buf_release(&a);
     buf_release(&b);
-    delivery_release(&again);
+    request_release(&again);
     return same;
 }
 
-static void round_trip(struct spool_record *r)
+static void round_trip(struct spool_record *record)
 {
     const struct conf_endpoint endpoint = {.name = "e", .policy.scheme = scheme_find("stripe")};
     struct spool_record again;
-    struct delivery d;
+    struct request r;
     struct buf out;
 
-    delivery_init(&d, NULL, NULL);
-    d.endpoint = &endpoint;
+    request_init(&r, NULL, NULL);
+    r.endpoint = &endpoint;
     buf_init(&out, 1 << 24);
-    if (spool_record_restore(r, &d) == ST_OK &&
-        spool_record_format(&d, r->site, r->arrived_us, &out) == ST_OK) {
+    if (spool_record_restore(record, &r) == ST_OK &&
+        spool_record_format(&r, record->site, record->arrived_us, &out) == ST_OK) {
         MUST(spool_record_parse(&out, &again) == RECORD_OK);
-        MUST(again.count == r->count && again.arrived_us == r->arrived_us);
-        MUST(again.signature.digest_len == r->signature.digest_len);
-        MUST(same_ids(&d, &again));
+        MUST(again.count == record->count && again.arrived_us == record->arrived_us);
+        MUST(again.signature.digest_len == record->signature.digest_len);
+        MUST(same_ids(&r, &again));
         spool_record_release(&again);
     }
     buf_release(&out);
-    delivery_release(&d);
+    request_release(&r);
 }
 
 static void parse(const struct buf *content)
 {
-    struct spool_record r;
+    struct spool_record record;
 
-    if (spool_record_parse(content, &r) == RECORD_OK)
-        round_trip(&r);
-    spool_record_release(&r);
+    if (spool_record_parse(content, &record) == RECORD_OK)
+        round_trip(&record);
+    spool_record_release(&record);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

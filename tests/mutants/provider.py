@@ -98,7 +98,7 @@ MUTANTS = {
          ["providers/test_sns.py::Sns::test_members_cannot_be_split_differently"]),
         ("a Mollie id steers the URL", [("src/provider/protocols/mollie.c", "name[strspn(name, plain)] == ", "plain[0] != ")],
          ["providers/test_mollie_classic.py::MollieClassic::test_id_does_not_steer_the_url"]),
-        ("a request supplies a Mollie payment", [("src/provider/protocols/mollie.c", "d->test && ", "")],
+        ("a request supplies a Mollie payment", [("src/provider/protocols/mollie.c", "r->test && ", "")],
          ["providers/test_mollie_classic.py::MollieClassic::test_request_cannot_supply_the_state"]),
         ("junk uses up the certificate fetches", [("src/provider/verify/fetch_cache.c", "return owner;", "return 0;")],
          ["providers/test_certificates.py::Certificates::test_junk_from_another_address"]),

@@ -178,7 +178,7 @@ static bool test_applies(const struct scheme_policy *policy, const struct test *
     const struct scheme *scheme = policy->scheme;
 
     if (test->outcome != NULL && strcmp(test->outcome, "duplicate") == 0)
-        return !id_per_delivery(scheme, PROBE_TYPE);
+        return !id_per_request(scheme, PROBE_TYPE);
     if (test->how == GET && scheme->challenge != NULL &&
         strcmp(scheme->challenge, CHALLENGE_GET) == 0)
         return false;

@@ -156,7 +156,7 @@ static enum status send_sample(const struct command *c, struct trigger *t,
 
     buf_init(&url, 4096);
     status = signer_target_url(&t->signer, c->value[URL], &url);
-    if (status == ST_OK && c->value[ID] != NULL && !id_per_delivery(event->scheme, t->type))
+    if (status == ST_OK && c->value[ID] != NULL && !id_per_request(event->scheme, t->type))
         status = keep_repeatable(t, event, url.data);
     if (status == ST_OK)
         status = sample_write(event, &body, &form);

@@ -92,7 +92,7 @@ static enum field add_place(const struct reader *r, const char *where, struct bu
     if (strcmp(where, PLACE_GOOGLE_PLAY) == 0)
         return google_play_type(r->body.json, out) ? FIELD_OK : FIELD_NONE;
     if (strcmp(where, "delivery") == 0)
-        text = r->event->delivery;
+        text = r->event->random_id;
     else if (strcmp(where, "signed") == 0)
         text = verified_id(r->verified);
     else if (text == NULL)

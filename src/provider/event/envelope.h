@@ -13,11 +13,11 @@ enum envelope_source {
 };
 
 /* Sets id, older_id, type, lacks_id and lacks_type from the event's members payload, received and
- * delivery. ST_NOMEM. */
+ * request. ST_NOMEM. */
 enum status envelope_read(const struct verified *verified, enum envelope_source source,
                           struct event *event) MUST_CHECK;
 
-/* Sets *needs to whether a delivery can get its id or its type only from a member of the body.
+/* Sets *needs to whether a request can get its id or its type only from a member of the body.
  * ST_NOMEM. */
 enum status envelope_needs_member(const struct verified *verified, bool *needs) MUST_CHECK;
 

@@ -149,8 +149,8 @@ static enum status require_id(struct event *event)
     return *jsontext_begin(event->payload.unmasked) == '{' ? ST_EVENT_ID : ST_JSON_OBJECT;
 }
 
-/* The id begins with a digest of the body, by which a failed delivery's retry is recognized. */
-static enum status make_delivery_id(struct event *event)
+/* The id begins with a digest of the body, by which a failed request's retry is recognized. */
+static enum status make_request_id(struct event *event)
 {
     enum { BYTES = 16, OF_DIGEST = EVENT_DELIVERY_DIGEST / 2 };
     const struct payload *p = &event->payload;
@@ -161,7 +161,7 @@ static enum status make_delivery_id(struct event *event)
         return ST_INTERNAL;
     memcpy(id, digest, OF_DIGEST);
     for (size_t i = 0; i < BYTES; i++)
-        snprintf(event->delivery + 2 * i, 3, "%02x", id[i]);
+        snprintf(event->random_id + 2 * i, 3, "%02x", id[i]);
     return ST_OK;
 }
 
@@ -171,8 +171,8 @@ static enum status parse_body(const struct verified *verified, enum payload_mark
     const struct scheme *scheme = verified_scheme(verified);
     enum status status = read_body(verified, mark, event);
 
-    if (status == ST_OK && id_per_delivery(scheme, NULL))
-        status = make_delivery_id(event);
+    if (status == ST_OK && id_per_request(scheme, NULL))
+        status = make_request_id(event);
     if (status != ST_OK)
         return status;
     if (scheme->each == NULL) {
@@ -207,7 +207,7 @@ static enum status event_without_list(const struct verified *verified, const str
 {
     enum status status = read_body(verified, whole->payload.mark, event);
 
-    memcpy(event->delivery, whole->delivery, sizeof(event->delivery));
+    memcpy(event->random_id, whole->random_id, sizeof(event->random_id));
     return status == ST_OK ? read_event(verified, ENVELOPE_NO_LIST, event) : status;
 }
 
@@ -226,8 +226,8 @@ static enum status event_element(const struct verified *verified, const struct e
         buf_add(&p->unconverted, unconverted, (size_t)(jsontext_skip(unconverted) - unconverted));
     if (status != ST_OK || buf_failed(&p->unconverted))
         return ST_NOMEM;
-    if (whole->delivery[0] != '\0')
-        snprintf(event->delivery, sizeof(event->delivery), "%.32s-%td", whole->delivery,
+    if (whole->random_id[0] != '\0')
+        snprintf(event->random_id, sizeof(event->random_id), "%.32s-%td", whole->random_id,
                  value - whole->payload.exact);
     event->received = unconverted != NULL ? p->unconverted.data : p->digested;
     event->received_len = strlen(event->received);
@@ -237,19 +237,19 @@ static enum status event_element(const struct verified *verified, const struct e
 enum status event_replace(const struct verified *verified, const char *json, struct event *event)
 {
     const struct payload whole = {.format = PAYLOAD_JSON};
-    char delivery[sizeof(event->delivery)];
+    char random_id[sizeof(event->random_id)];
     enum status status;
 
     /* The id stays, because a retry has the same body, but may get another replacement. */
-    memcpy(delivery, event->delivery, sizeof(delivery));
+    memcpy(random_id, event->random_id, sizeof(random_id));
     event_release(event);
     event_prepare(event);
-    memcpy(event->delivery, delivery, sizeof(delivery));
+    memcpy(event->random_id, random_id, sizeof(random_id));
     event->received = verified_body(verified);
     event->received_len = verified_len(verified);
     status = payload_element(verified, &whole, json, &event->payload);
-    if (status == ST_OK && delivery[0] == '\0')
-        status = make_delivery_id(event);
+    if (status == ST_OK && random_id[0] == '\0')
+        status = make_request_id(event);
     return status == ST_OK ? read_event(verified, ENVELOPE_BODY, event) : status;
 }
 

@@ -56,7 +56,7 @@ static int all_inputs(const struct scheme *scheme, const struct scheme_place *ru
     return inputs;
 }
 
-bool id_per_delivery(const struct scheme *scheme, const char *type)
+bool id_per_request(const struct scheme *scheme, const char *type)
 {
     return (all_inputs(scheme, scheme->id, type) & RANDOM) != 0;
 }
@@ -77,7 +77,7 @@ static const struct scheme_place *previous_rules(const struct scheme *scheme)
     return scheme->former != NULL ? scheme->former->id : scheme->older_id;
 }
 
-bool id_named_delivery(const struct scheme *scheme, const char *type)
+bool id_named_request(const struct scheme *scheme, const char *type)
 {
     return (all_inputs(scheme, previous_rules(scheme), type) & (MEMBER | DIGEST)) == 0;
 }
@@ -196,7 +196,7 @@ enum status id_match_purged(const struct scheme *scheme, const char *type, const
     inputs = choose_rule(scheme, previous_rules(scheme), type, payload, &members);
     status = buf_failed(&members) ? ST_NOMEM : changes_on_retry(scheme, payload, &changes);
     buf_release(&members);
-    if ((inputs & DIGEST) != 0 || id_named_delivery(scheme, type))
+    if ((inputs & DIGEST) != 0 || id_named_request(scheme, type))
         *match = ID_SAME;
     else
         *match = other_digest && !changes ? ID_DIFFERENT : ID_AMBIGUOUS;

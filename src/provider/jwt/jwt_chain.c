@@ -49,19 +49,19 @@ static enum status read_chain(const struct jwt *jwt, struct sent_chain *chain)
     return status;
 }
 
-enum status jwt_chain_verify(const struct jwt_delivery *d, const struct jwt *jwt)
+enum status jwt_chain_verify(const struct jwt_request *r, const struct jwt *jwt)
 {
-    struct chain_pin pin = {.roots = d->policy->certificate, .time = d->now};
+    struct chain_pin pin = {.roots = r->policy->certificate, .time = r->now};
     struct sent_chain chain;
     enum status status = read_chain(jwt, &chain);
     const char *why;
 
     if (status != ST_OK)
-        return jwt_fail(d, status, "the token's x5c is not a list of 1 to %d certificates",
+        return jwt_fail(r, status, "the token's x5c is not a list of 1 to %d certificates",
                         CHAIN_MAX);
-    if (d->policy->scheme->protocol == PROTOCOL_APPLE) {
+    if (r->policy->scheme->protocol == PROTOCOL_APPLE) {
         if (chain.count != APPLE_CHAIN_LEN)
-            return jwt_fail(d, ST_SIG_FORGED, "the token's x5c does not have three certificates");
+            return jwt_fail(r, ST_SIG_FORGED, "the token's x5c does not have three certificates");
         chain.count--; /* only the pinned root counts */
         apple_pin(jwt, &pin);
     }
@@ -69,6 +69,6 @@ enum status jwt_chain_verify(const struct jwt_delivery *d, const struct jwt *jwt
         return ST_INTERNAL;
     status = chain_verify_pinned(chain.of, chain.count, &pin, &why);
     if (status != ST_OK)
-        return jwt_fail(d, status, "the token's certificate is not trusted: %s", why);
+        return jwt_fail(r, status, "the token's certificate is not trusted: %s", why);
     return jwt_verify(jwt, chain.of[0].data, chain.of[0].len);
 }

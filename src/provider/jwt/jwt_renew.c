@@ -67,7 +67,7 @@ static void move_times(struct buf *claims, int64_t now)
     }
 }
 
-/* The forward of a list's element has another body than the delivery had. */
+/* The forward of a list's element has another body than the request had. */
 static enum status renew_digests(const struct scheme_signing *s, struct buf *claims)
 {
     const struct scheme_jwt *rules = &s->policy->scheme->jwt;

@@ -20,10 +20,10 @@ static enum status try_secret(const struct jwt *jwt, enum scheme_key form, const
     return status;
 }
 
-static enum status try_secrets(const struct jwt_delivery *d, const struct jwt *jwt)
+static enum status try_secrets(const struct jwt_request *r, const struct jwt *jwt)
 {
-    const struct secrets *secrets = &d->policy->secrets;
-    enum scheme_key form = scheme_key_form(d->policy, d->policy->scheme);
+    const struct secrets *secrets = &r->policy->secrets;
+    enum scheme_key form = scheme_key_form(r->policy, r->policy->scheme);
     enum status status = ST_SIG_FORGED;
 
     for (int i = 0; i < secrets->count && status == ST_SIG_FORGED; i++) {
@@ -31,26 +31,26 @@ static enum status try_secrets(const struct jwt_delivery *d, const struct jwt *j
         if (status == ST_SIG_FORGED && form == KEY_EITHER)
             status = try_secret(jwt, KEY_BASE64, secrets->of[i].text);
         if (status == ST_OK)
-            d->facts->secret = i + 1;
+            r->facts->secret = i + 1;
     }
     return status;
 }
 
-enum status jwt_scheme_check_signature(const struct jwt_delivery *d, const struct jwt *jwt)
+enum status jwt_scheme_check_signature(const struct jwt_request *r, const struct jwt *jwt)
 {
     bool listed;
 
-    switch (d->policy->scheme->jwt.keys) {
+    switch (r->policy->scheme->jwt.keys) {
     case JWT_KEYS_SECRET:
-        return try_secrets(d, jwt);
+        return try_secrets(r, jwt);
     case JWT_KEYS_FILE:
-        return d->policy->public_keys == NULL ? ST_INTERNAL
-                                              : keyset_verify(d->policy->public_keys, jwt, &listed);
+        return r->policy->public_keys == NULL ? ST_INTERNAL
+                                              : keyset_verify(r->policy->public_keys, jwt, &listed);
     case JWT_KEYS_CHAIN:
-        return jwt_chain_verify(d, jwt);
+        return jwt_chain_verify(r, jwt);
     case JWT_KEYS_URL:
     case JWT_KEYS_PLAID:
-        return key_fetch_verify(d, jwt);
+        return key_fetch_verify(r, jwt);
     }
     return ST_INTERNAL;
 }
@@ -70,31 +70,30 @@ static struct digest_part bare_token(const struct scheme *scheme, const char *te
 }
 
 /* Finds the token. found: receives a copy, unless the token is the whole body. */
-static enum status find_token(const struct jwt_delivery *d, const struct place_body *places,
+static enum status find_token(const struct jwt_request *r, const struct place_body *places,
                               struct buf *found, struct digest_part *token)
 {
-    const struct scheme *scheme = d->policy->scheme;
-    bool whole = d->nested || strcmp(scheme->signature, SCHEME_WHOLE_BODY) == 0;
-    const struct buf *text = whole ? d->body : found;
+    const struct scheme *scheme = r->policy->scheme;
+    bool whole = r->nested || strcmp(scheme->signature, SCHEME_WHOLE_BODY) == 0;
+    const struct buf *text = whole ? r->body : found;
 
-    buf_init_secret(found, scheme_reads_body(scheme) ? d->body->len : JWT_PLACE_MAX);
-    if (!whole &&
-        place_read(scheme->signature, d->request, places, NUMBERS_NONE, found) != FIELD_OK)
+    buf_init_secret(found, scheme_reads_body(scheme) ? r->body->len : JWT_PLACE_MAX);
+    if (!whole && place_read(scheme->signature, r->http, places, NUMBERS_NONE, found) != FIELD_OK)
         return ST_SIG_MISSING;
     if (buf_failed(found))
-        return jwt_fail(d, buf_status(found, ST_SIG_MALFORMED), "the token is too long");
+        return jwt_fail(r, buf_status(found, ST_SIG_MALFORMED), "the token is too long");
     if (text->len == 0)
         return ST_SIG_MISSING;
     *token = bare_token(scheme, text->data, text->len);
     return ST_OK;
 }
 
-enum status jwt_scheme_open(const struct jwt_delivery *d, const struct place_body *places,
+enum status jwt_scheme_open(const struct jwt_request *r, const struct place_body *places,
                             struct buf *text, struct jwt *jwt)
 {
     struct digest_part token = {"", 0};
     struct buf found;
-    enum status status = find_token(d, places, &found, &token);
+    enum status status = find_token(r, places, &found, &token);
     const char *why;
 
     *jwt = (struct jwt){0};
@@ -103,34 +102,34 @@ enum status jwt_scheme_open(const struct jwt_delivery *d, const struct place_bod
     buf_wipe(&found);
     if (status != ST_OK || buf_failed(text))
         return status != ST_OK ? status : ST_NOMEM;
-    status = jwt_parse(text->data, text->len, d->policy->scheme->algorithm, jwt, &why);
-    return status == ST_OK || status == ST_NOMEM ? status : jwt_fail(d, status, "%s", why);
+    status = jwt_parse(text->data, text->len, r->policy->scheme->algorithm, jwt, &why);
+    return status == ST_OK || status == ST_NOMEM ? status : jwt_fail(r, status, "%s", why);
 }
 
 /* Identifies a token for single_use. One that does not cover the body is exempt, because providers
  * send it with many events. */
-static enum status digest_token(const struct jwt_delivery *d, const struct jwt *jwt)
+static enum status digest_token(const struct jwt_request *r, const struct jwt *jwt)
 {
-    if (!d->policy->single_use || !scheme_signs(d->policy->scheme, "{body}"))
+    if (!r->policy->single_use || !scheme_signs(r->policy->scheme, "{body}"))
         return ST_OK;
-    d->facts->digest_len = digest_len(DIGEST_SHA256);
+    r->facts->digest_len = digest_len(DIGEST_SHA256);
     return digest_plain(DIGEST_SHA256, jwt->signed_text.data, jwt->signed_text.len,
-                        d->facts->digest);
+                        r->facts->digest);
 }
 
-enum status jwt_scheme_verify(const struct jwt_delivery *d, const struct place_body *places,
+enum status jwt_scheme_verify(const struct jwt_request *r, const struct place_body *places,
                               struct buf *claims)
 {
     struct buf found;
     struct jwt jwt;
-    enum status status = jwt_scheme_open(d, places, &found, &jwt);
+    enum status status = jwt_scheme_open(r, places, &found, &jwt);
 
     if (status == ST_OK)
-        status = jwt_scheme_check_signature(d, &jwt);
+        status = jwt_scheme_check_signature(r, &jwt);
     if (status == ST_OK)
-        status = jwt_claims_check(d, &jwt);
+        status = jwt_claims_check(r, &jwt);
     if (status == ST_OK)
-        status = digest_token(d, &jwt);
+        status = digest_token(r, &jwt);
     if (status == ST_OK) {
         *claims = jwt.claims;
         jwt.claims = (struct buf){0};

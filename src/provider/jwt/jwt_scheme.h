@@ -10,37 +10,37 @@
 
 #define JWT_PLACE_MAX 16384 /* bytes of a token in a header or the query */
 
-/* A delivery that is being verified. */
-struct jwt_delivery {
+/* A request that is being verified. */
+struct jwt_request {
     const struct scheme_policy *policy;
-    const struct http_request *request;
+    const struct http_request *http;
     const struct buf *body;
     int64_t now; /* seconds since 1970 */
     struct scheme_facts *facts;
     bool nested; /* body is a token from inside a verified event */
 };
 
-/* Verifies the delivery's token; statuses as for scheme_verify. After ST_OK, claims has the token's
+/* Verifies the request's token; statuses as for scheme_verify. After ST_OK, claims has the token's
  * claims, and the caller releases it. */
-enum status jwt_scheme_verify(const struct jwt_delivery *d, const struct place_body *places,
+enum status jwt_scheme_verify(const struct jwt_request *r, const struct place_body *places,
                               struct buf *claims) MUST_CHECK;
-/* Finds and parses the delivery's token, without verifying it. text receives a copy of the token.
+/* Finds and parses the request's token, without verifying it. text receives a copy of the token.
  * jwt_release and buf_wipe must follow in any case. */
-enum status jwt_scheme_open(const struct jwt_delivery *d, const struct place_body *places,
+enum status jwt_scheme_open(const struct jwt_request *r, const struct place_body *places,
                             struct buf *text, struct jwt *jwt) MUST_CHECK;
 /* Checks a token's signature with the keys from the scheme's source. A further source is a value of
  * enum jwt_keys and a case in this function. */
-enum status jwt_scheme_check_signature(const struct jwt_delivery *d,
+enum status jwt_scheme_check_signature(const struct jwt_request *r,
                                        const struct jwt *jwt) MUST_CHECK;
 /* The case JWT_KEYS_CHAIN. */
-enum status jwt_chain_verify(const struct jwt_delivery *d, const struct jwt *jwt) MUST_CHECK;
+enum status jwt_chain_verify(const struct jwt_request *r, const struct jwt *jwt) MUST_CHECK;
 /* Writes the reason for a failure to facts->detail, and returns status. */
-enum status jwt_fail(const struct jwt_delivery *d, enum status status, const char *format, ...)
+enum status jwt_fail(const struct jwt_request *r, enum status status, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
 /* Checks the claims of a token with a valid signature: those that the scheme requires, and exp, nbf
  * and iat. ST_SIG_CLAIM, ST_SIG_BODY, ST_SIG_STALE, ST_SIG_EARLY, ST_NOMEM, ST_INTERNAL. */
-enum status jwt_claims_check(const struct jwt_delivery *d, const struct jwt *jwt) MUST_CHECK;
+enum status jwt_claims_check(const struct jwt_request *r, const struct jwt *jwt) MUST_CHECK;
 
 /* Appends a token that the policy accepts, as the value of its header. Only for HS256. ST_NOMEM,
  * ST_INTERNAL. */

@@ -109,14 +109,14 @@ enum status jwt_renew_body(const struct scheme_signing *s, struct buf *body)
 {
     struct scheme_signing own = *s;
     struct scheme_facts ignored;
-    const struct jwt_delivery d = {s->policy, s->request, body, s->time, &ignored, false};
+    const struct jwt_request r = {s->policy, s->request, body, s->time, &ignored, false};
     struct buf renewed, old;
     struct jwt jwt;
     enum status status;
     const char *at;
 
     buf_init(&renewed, body->cap);
-    status = jwt_scheme_open(&d, s->places, &old, &jwt);
+    status = jwt_scheme_open(&r, s->places, &old, &jwt);
     /* A token needs no escapes in JSON or in a form. If it has some anyway, it stays as it is. */
     at = status == ST_OK ? strstr(body->data, old.data) : NULL;
     if (at != NULL) {

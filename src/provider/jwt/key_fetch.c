@@ -23,7 +23,7 @@ enum {
     PERIOD_SECONDS = 10, /* of the quotas */
     FETCHES = 3,
     FETCH_MS = 3000,
-    REFRESH_MS = 1500, /* shorter, because the expired keys can verify the delivery */
+    REFRESH_MS = 1500, /* shorter, because the expired keys can verify the request */
     WAIT_MS = 1500,    /* for another process's fetch */
     SEEN_SLOTS = 16384,
     NAME_MAX_LEN = KEY_SOURCE_URL_MAX + JWT_KEY_ID_MAX + 32
@@ -33,7 +33,7 @@ enum {
 enum purpose { REFRESH = 1, NEW_KEY, RETRIED_KEY };
 
 struct lookup {
-    const struct jwt_delivery *d;
+    const struct jwt_request *r;
     const struct jwt *jwt;
     bool per_key;                /* key_source_is_per_key */
     char source[NAME_MAX_LEN];   /* identifies the URL and the credentials */
@@ -48,7 +48,7 @@ struct lookup {
 
 static void name_lookup(struct lookup *l)
 {
-    const struct scheme_policy *policy = l->d->policy;
+    const struct scheme_policy *policy = l->r->policy;
     char url[KEY_SOURCE_URL_MAX];
 
     key_source_url(policy, url);
@@ -112,7 +112,7 @@ static bool take_quota(const struct lookup *l, enum purpose purpose, uint64_t ow
 
 static bool may_fetch_one_key(const struct lookup *l)
 {
-    uint64_t client = fetch_client_owner(http_param(l->d->request, "REMOTE_ADDR"));
+    uint64_t client = fetch_client_owner(http_param(l->r->http, "REMOTE_ADDR"));
     uint32_t fingerprint;
     _Atomic uint32_t *slot = seen_slot(l, &fingerprint);
 
@@ -178,7 +178,7 @@ static void explain(const struct scheme_policy *policy, const char *cause,
 /* Fetches the keys, and lets them decide. */
 static void fetch(struct lookup *l)
 {
-    const struct scheme_policy *policy = l->d->policy;
+    const struct scheme_policy *policy = l->r->policy;
     struct fetched_keys keys;
     bool listed;
 
@@ -195,7 +195,7 @@ static void fetch(struct lookup *l)
     buf_release(&keys.text);
 }
 
-/* Concurrent deliveries that all need new keys wait for the first one's fetch. */
+/* Concurrent requests that all need new keys wait for the first one's fetch. */
 static void fetch_once(struct lookup *l)
 {
     int lock;
@@ -209,24 +209,24 @@ static void fetch_once(struct lookup *l)
         close(lock);
 }
 
-enum status key_fetch_verify(const struct jwt_delivery *d, const struct jwt *jwt)
+enum status key_fetch_verify(const struct jwt_request *r, const struct jwt *jwt)
 {
-    struct lookup l = {.d = d, .jwt = jwt, .per_key = key_source_is_per_key(d->policy)};
+    struct lookup l = {.r = r, .jwt = jwt, .per_key = key_source_is_per_key(r->policy)};
 
-    if (l.per_key && (jwt->key_id.len == 0 || d->policy->secrets.count == 0))
-        return jwt_fail(d, ST_SIG_MALFORMED, "the token has no kid");
+    if (l.per_key && (jwt->key_id.len == 0 || r->policy->secrets.count == 0))
+        return jwt_fail(r, ST_SIG_MALFORMED, "the token has no kid");
     name_lookup(&l);
     if (!try_cache(&l))
         fetch_once(&l);
     if (l.decides)
         return l.verdict == ST_SIG_FORGED
-                   ? jwt_fail(d, l.verdict, "none of the provider's current keys signed the token")
+                   ? jwt_fail(r, l.verdict, "none of the provider's current keys signed the token")
                    : l.verdict;
     if (l.error[0] == '\0')
-        return jwt_fail(d, ST_KEYS_LIMIT,
+        return jwt_fail(r, ST_KEYS_LIMIT,
                         "too many tokens with unknown key ids: if they are not the provider's, "
                         "block their sender");
-    explain(d->policy, l.error, d->facts->detail);
+    explain(r->policy, l.error, r->facts->detail);
     return ST_KEYS;
 }
 

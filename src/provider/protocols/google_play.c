@@ -108,18 +108,18 @@ bool google_play_type(const char *json, struct buf *out)
     return false;
 }
 
-enum status google_play_check(const struct protocol_delivery *d, struct scheme_facts *facts)
+enum status google_play_check(const struct protocol_request *r, struct scheme_facts *facts)
 {
     char shown[SHOWN_MAX + 1];
     const char *package;
     enum field field =
-        field_text_at(d->event->doc, NOTIFICATION ".packageName", EVENT_NAME_MAX, &package);
+        field_text_at(r->event->doc, NOTIFICATION ".packageName", EVENT_NAME_MAX, &package);
 
     if (field != FIELD_OK) {
-        d->event->unreadable = UNREADABLE_NO_PACKAGE;
-        return jsondoc_status(d->event->doc);
+        r->event->unreadable = UNREADABLE_NO_PACKAGE;
+        return jsondoc_status(r->event->doc);
     }
-    if (strchr(package, ' ') == NULL && text_has_word(d->policy->scheme->packages, package))
+    if (strchr(package, ' ') == NULL && text_has_word(r->policy->scheme->packages, package))
         return ST_OK;
     text_clean(shown, sizeof(shown), package, SHOWN_MAX, 0);
     snprintf(facts->detail, sizeof(facts->detail),

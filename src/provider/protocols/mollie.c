@@ -41,10 +41,10 @@ static const struct resource *resource_of(const char *id)
 }
 
 /* Makes a text the event's payload, and releases it. */
-static enum status use_payload(const struct protocol_delivery *d, struct buf *text)
+static enum status use_payload(const struct protocol_request *r, struct buf *text)
 {
     enum status status =
-        buf_failed(text) ? ST_NOMEM : event_replace(d->verified, text->data, d->event);
+        buf_failed(text) ? ST_NOMEM : event_replace(r->verified, text->data, r->event);
 
     buf_release(text);
     return status;
@@ -53,7 +53,7 @@ static enum status use_payload(const struct protocol_delivery *d, struct buf *te
 /* Makes the event for a request whose object was not fetched. The request's body is kept only as a
  * string, so that no handler can mistake it for Mollie's data. parked: why the event is parked, or
  * NULL. */
-static enum status without_object(const struct protocol_delivery *d, const char *id,
+static enum status without_object(const struct protocol_request *r, const char *id,
                                   const char *type, const char *parked)
 {
     enum status status;
@@ -63,14 +63,14 @@ static enum status without_object(const struct protocol_delivery *d, const char 
     buf_format(&text, "{\"type\":\"%s\",\"id\":", type);
     jsonquote(id, strlen(id), &text);
     buf_text(&text, ",\"request\":");
-    jsonquote(d->event->text, d->event->len, &text);
+    jsonquote(r->event->text, r->event->len, &text);
     buf_text(&text, "}");
-    status = use_payload(d, &text);
-    d->event->unreadable = parked;
+    status = use_payload(r, &text);
+    r->event->unreadable = parked;
     return status;
 }
 
-static enum status with_object(const struct protocol_delivery *d, const char *id, const char *type,
+static enum status with_object(const struct protocol_request *r, const char *id, const char *type,
                                const char *fetched_at, const char *object)
 {
     struct buf text;
@@ -83,7 +83,7 @@ static enum status with_object(const struct protocol_delivery *d, const char *id
     buf_text(&text, "}}");
     jsonpath_remove(&text, "data.object.webhookUrl", false); /* contains the secret */
     jsonpath_remove(&text, "data.object._embedded.payments.webhookUrl", false);
-    return use_payload(d, &text);
+    return use_payload(r, &text);
 }
 
 /* Requests an object from Mollie's API. response->code stays 0 if there is no response. */
@@ -139,7 +139,7 @@ static void write_now(char text[TIME_MAX])
     snprintf(text + len, TIME_MAX - len, ".%06ldZ", now.tv_nsec / 1000);
 }
 
-static enum status fetch_object(const struct protocol_delivery *d, const struct resource *resource,
+static enum status fetch_object(const struct protocol_request *r, const struct resource *resource,
                                 const char *id)
 {
     struct web_response response = {.error = "out of memory"};
@@ -147,32 +147,32 @@ static enum status fetch_object(const struct protocol_delivery *d, const struct 
     enum status status;
 
     write_now(fetched_at); /* before the request: the object is at least this recent */
-    request_object(d->policy, resource, id, &response);
+    request_object(r->policy, resource, id, &response);
     if (response.code == 200 && response.whole && is_object(&response.body, id))
-        status = with_object(d, id, resource->type, fetched_at, response.body.data);
+        status = with_object(r, id, resource->type, fetched_at, response.body.data);
     else if (response.code == 404 || response.code == 410)
-        status = without_object(d, id, EVENT_TYPE_UNKNOWN, UNREADABLE_MOLLIE_UNKNOWN);
+        status = without_object(r, id, EVENT_TYPE_UNKNOWN, UNREADABLE_MOLLIE_UNKNOWN);
     else
-        status = fetch_failed(&response, d->error);
+        status = fetch_failed(&response, r->error);
     buf_release(&response.body);
     return status;
 }
 
-enum status mollie_fetch(const struct protocol_delivery *d)
+enum status mollie_fetch(const struct protocol_request *r)
 {
     const struct resource *resource;
     const char *id;
 
-    if (d->test && jsondoc_find(d->event->doc, "data.object") != NULL)
+    if (r->test && jsondoc_find(r->event->doc, "data.object") != NULL)
         return ST_OK; /* a test event, whose mark only a holder of api_key can make */
-    if (field_text_at(d->event->doc, "id", ID_MAX, &id) != FIELD_OK)
+    if (field_text_at(r->event->doc, "id", ID_MAX, &id) != FIELD_OK)
         id = "invalid";
-    if (jsondoc_status(d->event->doc) != ST_OK)
+    if (jsondoc_status(r->event->doc) != ST_OK)
         return ST_NOMEM;
-    if (strcmp(d->event->type, TEST_EVENT_TYPE) == 0)
-        return without_object(d, id, TEST_EVENT_TYPE, NULL);
+    if (strcmp(r->event->type, TEST_EVENT_TYPE) == 0)
+        return without_object(r, id, TEST_EVENT_TYPE, NULL);
     resource = resource_of(id);
     if (resource == NULL)
-        return without_object(d, id, EVENT_TYPE_UNKNOWN, UNREADABLE_MOLLIE_ID);
-    return fetch_object(d, resource, id);
+        return without_object(r, id, EVENT_TYPE_UNKNOWN, UNREADABLE_MOLLIE_ID);
+    return fetch_object(r, resource, id);
 }

@@ -213,13 +213,13 @@ static const char *member_text(const struct event *event, const char *name)
     return field_text_at(event->doc, name, URL_MAX, &text) == FIELD_OK ? text : "";
 }
 
-static bool is_on_topic_host(const struct protocol_delivery *d, const char *url)
+static bool is_on_topic_host(const struct protocol_request *r, const char *url)
 {
-    const char *topic = member_text(d->event, "TopicArn");
+    const char *topic = member_text(r->event, "TopicArn");
     char host[SNS_HOST_MAX];
 
     return sns_topic_host(topic, strlen(topic), host) &&
-           certificate_url_path(url, d->policy->api != NULL ? d->policy->api : host) != NULL;
+           certificate_url_path(url, r->policy->api != NULL ? r->policy->api : host) != NULL;
 }
 
 static bool visit(const char *url)
@@ -241,14 +241,14 @@ static bool visit(const char *url)
 /* SNS retries a confirmation for only a minute, so a failure parks the event, which keeps the URL
  * for the operator. The type is checked because UnsubscribeConfirmation also has a SubscribeURL,
  * which would subscribe again. The topic is checked for a retry: it may have been removed since. */
-void sns_confirm(const struct protocol_delivery *d)
+void sns_confirm(const struct protocol_request *r)
 {
-    const char *url = member_text(d->event, "SubscribeURL");
+    const char *url = member_text(r->event, "SubscribeURL");
 
-    if (strcmp(member_text(d->event, "Type"), "SubscriptionConfirmation") != 0)
+    if (strcmp(member_text(r->event, "Type"), "SubscriptionConfirmation") != 0)
         return;
-    if (!is_on_topic_host(d, url))
-        d->event->unreadable = UNREADABLE_SNS_HOST;
-    else if (find_topic(&d->policy->secrets, member_text(d->event, "TopicArn")) == 0 || !visit(url))
-        d->event->unreadable = UNREADABLE_SNS_FAILED;
+    if (!is_on_topic_host(r, url))
+        r->event->unreadable = UNREADABLE_SNS_HOST;
+    else if (find_topic(&r->policy->secrets, member_text(r->event, "TopicArn")) == 0 || !visit(url))
+        r->event->unreadable = UNREADABLE_SNS_FAILED;
 }

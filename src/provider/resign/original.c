@@ -350,11 +350,11 @@ static void record_token(const struct recorder *r)
 {
     const struct buf no_body = {0};
     struct scheme_facts ignored;
-    const struct jwt_delivery d = {
+    const struct jwt_request token = {
         r->source->policy, r->source->request, &no_body, 0, &ignored, false};
     struct buf text;
     struct jwt jwt;
-    enum status status = jwt_scheme_open(&d, NULL, &text, &jwt);
+    enum status status = jwt_scheme_open(&token, NULL, &text, &jwt);
 
     if (status == ST_NOMEM)
         buf_starve(r->out);

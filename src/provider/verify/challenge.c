@@ -185,7 +185,7 @@ static enum status echo(const struct scheme *scheme, const struct buf *value,
     return buf_status(&reply->body, ST_TOO_LARGE);
 }
 
-/* Permits deliveries from the origin, at any rate. They still need the secret. */
+/* Permits requests from the origin, at any rate. They still need the secret. */
 static enum status allow_origin(const struct http_request *request, struct http_reply *reply)
 {
     buf_format(&reply->body,

@@ -4,7 +4,7 @@
 
 #include <strings.h>
 
-/* How a delivery proves its sender. */
+/* How a request proves its sender. */
 enum proof {
     PROOF_ANY,           /* unknown; in the table of hints, every proof */
     PROOF_HMAC,          /* a signature by a shared secret, in a header */

@@ -455,7 +455,7 @@ static enum status verify_variant(const struct scheme_policy *policy, const stru
                                   const struct http_request *request, const struct buf *body,
                                   int64_t now, struct scheme_facts *facts, struct verified *found)
 {
-    const struct jwt_delivery delivery = {policy, request, body, now, facts, false};
+    const struct jwt_request signed_request = {policy, request, body, now, facts, false};
     const char *text = body->data == NULL ? "" : body->data;
     struct unverified opened = {.body.json = NULL};
     enum status status = ST_OK;
@@ -466,7 +466,7 @@ static enum status verify_variant(const struct scheme_policy *policy, const stru
     if (status == ST_OK && scheme->protocol == PROTOCOL_SNS)
         status = sns_verify(policy, request, opened.body.json, &facts->secret);
     else if (status == ST_OK && scheme->jwt.on)
-        status = jwt_scheme_verify(&delivery, &opened.body, &found->claims);
+        status = jwt_scheme_verify(&signed_request, &opened.body, &found->claims);
     else if (status == ST_OK)
         status = check_body(scheme, body, &opened.body, facts, found);
     unverified_release(&opened);
@@ -608,9 +608,9 @@ const char *verified_claims(const struct verified *v)
 enum status verified_nested(const struct verified *v, const struct buf *token, struct buf *claims)
 {
     struct scheme_facts facts = {.secret = 0};
-    const struct jwt_delivery delivery = {v->policy, v->request, token, v->now, &facts, true};
+    const struct jwt_request signed_request = {v->policy, v->request, token, v->now, &facts, true};
 
-    return jwt_scheme_verify(&delivery, NULL, claims);
+    return jwt_scheme_verify(&signed_request, NULL, claims);
 }
 
 void verified_free(struct verified *v)

@@ -272,7 +272,7 @@ static const char *keep_key(struct scheme_policy *policy, const struct buf *key)
     return wrong;
 }
 
-/* Other text is never ignored where it may be a shared secret, whose deliveries would be rejected.
+/* Other text is never ignored where it may be a shared secret, whose requests would be rejected.
  */
 static const char *keep_keys(struct scheme_policy *policy, const char *text)
 {

@@ -168,7 +168,7 @@ static const struct scheme table[] = {
         .keys = type_key,
         .next_variant = &standard_public,
     },
-    /* GitHub: X-GitHub-Delivery stays the same when a delivery is sent again. */
+    /* GitHub: X-GitHub-Delivery stays the same when a request is sent again. */
     {
         .provider = "github",
         .signature = "header:X-Hub-Signature-256",
@@ -212,7 +212,7 @@ static const struct scheme table[] = {
         .next_variant = &gitlab_signed,
         .body_max = 25 << 20,
     },
-    /* Shopify: X-Shopify-Webhook-Id identifies a delivery and stays the same across retries.
+    /* Shopify: X-Shopify-Webhook-Id identifies a request and stays the same across retries.
      * X-Shopify-Event-Id is not unique: all changes from one action of the merchant share it. */
     {
         .provider = "shopify",
@@ -320,7 +320,7 @@ static const struct scheme table[] = {
         .unique_id = true,
         .type = {{.where = "body:event"}},
     },
-    /* WooCommerce derives the delivery id from the webhook and the current second, so it is not
+    /* WooCommerce derives its delivery id from the webhook and the current second, so it is not
      * unique. */
     {
         .provider = "woocommerce",
@@ -374,7 +374,7 @@ static const struct scheme table[] = {
         .unique_id = true,
         .type = {{.where = "body:type"}},
     },
-    /* Mollie sends the same bytes for a payment, its refunds and its chargebacks, so every delivery
+    /* Mollie sends the same bytes for a payment, its refunds and its chargebacks, so every request
      * counts as a new event. */
     {
         .provider = "mollie-classic",

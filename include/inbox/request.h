@@ -1,7 +1,7 @@
-/* delivery.h: one request from a provider, from its intake to its response. Owns the body, the
+/* request.h: one request from a provider, from its intake to its response. Owns the body, the
  * verified body and the event, which are made in this order. */
-#ifndef HOOKONCE_DELIVERY_H
-#define HOOKONCE_DELIVERY_H
+#ifndef HOOKONCE_INBOX_REQUEST_H
+#define HOOKONCE_INBOX_REQUEST_H
 
 #include "common/log.h"
 #include "conf/tenant.h"
@@ -15,12 +15,12 @@
 /* The events of a list, which are parsed on demand. */
 struct event_source {
     int count;
-    /* Reads the i-th event; event_release must follow. NULL: the delivery is a single event. */
+    /* Reads the i-th event; event_release must follow. NULL: the request is a single event. */
     enum status (*get)(void *self, int i, struct event *event);
     void *self;
 };
 
-/* What a circuit breaker has decided about an attempt to store a delivery. */
+/* What a circuit breaker has decided about an attempt to store a request. */
 struct store_limits {
     bool defers; /* store the receipt without running its handler */
     /* Returns whether a failed transaction may be retried. *pause: whether to sleep before that. */
@@ -28,9 +28,9 @@ struct store_limits {
     void *self;
 };
 
-struct delivery {
-    const struct http_request *request;
-    struct http_reply *reply; /* its status says how far the delivery has got */
+struct request {
+    const struct http_request *http;
+    struct http_reply *reply; /* its status says how far the request has got */
     int64_t began;            /* clock.h, milliseconds */
     const struct conf_endpoint *endpoint;
     struct tenant *tenant; /* owns endpoint, if that is a tenant's */
@@ -46,9 +46,9 @@ struct delivery {
     struct buf cursors;   /* for each element: a struct event_list, or without "each" its address */
     struct elements list; /* without "each": where those addresses are */
     bool lacks_envelope;  /* that of its list was too large to store (original.h) */
-    struct buf rules;     /* made by delivery_receipt */
+    struct buf rules;     /* made by request_receipt */
     struct buf context;   /* headers and query parameters to store, as a JSON object; or empty */
-    bool spoolable;       /* the spool takes the delivery if the database does not */
+    bool spoolable;       /* the spool takes the request if the database does not */
     bool replayed;        /* read from the spool: the provider will not retry it */
     const char *challenge;    /* the provider's challenge, which is not recorded; NULL: none */
     int64_t spooled_ms;       /* how long it waited in the spool */
@@ -69,43 +69,42 @@ struct delivery {
     char api_error[PROTOCOL_ERROR_MAX]; /* why the provider's API failed, or "" */
 };
 
-void delivery_init(struct delivery *d, const struct http_request *request,
-                   struct http_reply *reply);
-void delivery_release(struct delivery *d);
+void request_init(struct request *r, const struct http_request *http, struct http_reply *reply);
+void request_release(struct request *r);
 
 /* Does what the provider's protocol requires after verification (protocol.h). ST_PROVIDER_API,
  * ST_SIG_CLAIM, ST_NOMEM. */
-enum status delivery_follow_up(struct delivery *d) MUST_CHECK;
+enum status request_follow_up(struct request *r) MUST_CHECK;
 
-/* Fills d->elements if the endpoint takes each element of a list as an event. Without "each", that
+/* Fills r->elements if the endpoint takes each element of a list as an event. Without "each", that
  * is so for several elements that were verified by themselves: each event is the body with one of
  * them. ST_NOMEM. */
-enum status delivery_split(struct delivery *d) MUST_CHECK;
+enum status request_split(struct request *r) MUST_CHECK;
 
 /* Adds "test", "builtin_handlers", "unreadable", "original", "filters" and "as_text" to the request
  * context, where they apply. ST_NOMEM, ST_INTERNAL. */
-enum status delivery_annotate(struct delivery *d) MUST_CHECK;
+enum status request_annotate(struct request *r) MUST_CHECK;
 /* Calls add for the event, or for each element. ST_NOMEM, also if out has failed. */
-enum status delivery_describe(const struct delivery *d,
-                              void (*add)(const struct delivery *d, int i,
-                                          const struct event *event, struct buf *out),
-                              struct buf *out) MUST_CHECK;
+enum status request_describe(const struct request *r,
+                             void (*add)(const struct request *r, int i, const struct event *event,
+                                         struct buf *out),
+                             struct buf *out) MUST_CHECK;
 
 /* Returns the key that was chosen for the i-th event, or else its id. */
-const char *delivery_key(const struct delivery *d, int i, const struct event *event);
-void delivery_forget_keys(struct delivery *d);
+const char *request_key(const struct request *r, int i, const struct event *event);
+void request_forget_keys(struct request *r);
 
 /* Adds a JSON member to the request context. ST_NOMEM. */
-enum status delivery_add_context(struct delivery *d, const char *member) MUST_CHECK;
+enum status request_add_context(struct request *r, const char *member) MUST_CHECK;
 
 /* For an event that is stored late: notes when it arrived, or would have, in microseconds since
  * 1970 by the database's clock. Its forwards are ordered by that time. ST_NOMEM. */
-enum status delivery_note_arrival(struct delivery *d, int64_t arrived_us) MUST_CHECK;
+enum status request_note_arrival(struct request *r, int64_t arrived_us) MUST_CHECK;
 
-/* Describes the receipt, which points into the delivery, without its handler. ST_NOMEM. */
-enum status delivery_receipt(struct delivery *d, struct receipt *receipt) MUST_CHECK;
+/* Describes the receipt, which points into the request, without its handler. ST_NOMEM. */
+enum status request_receipt(struct request *r, struct receipt *receipt) MUST_CHECK;
 
-/* Adds the result of a stored delivery to a log line. */
-void delivery_log_outcome(struct log_line *line, const struct delivery *d);
+/* Adds the result of a stored request to a log line. */
+void request_log_outcome(struct log_line *line, const struct request *r);
 
 #endif

@@ -1,0 +1,275 @@
+#include "inbox/request.h"
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "inbox/event_filter.h"
+#include "inbox/forward_rules.h"
+#include "provider/event_list.h"
+#include "provider/original.h"
+#include "provider/redelivery.h"
+#include "provider/test_mark.h"
+#include "text_receipt.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+void request_init(struct request *r, const struct http_request *http, struct http_reply *reply)
+{
+    memset(r, 0, sizeof(*r));
+    r->http = http;
+    r->reply = reply;
+    r->began = clock_ms();
+    r->db_error = r->conf_error = "";
+}
+
+void request_release(struct request *r)
+{
+    request_forget_keys(r);
+    event_release(&r->event);
+    verified_free(r->verified);
+    buf_release(&r->rules);
+    buf_release(&r->cursors);
+    buf_release(&r->context);
+    buf_release(&r->body);
+    tenant_free(r->tenant);
+}
+
+enum status request_follow_up(struct request *r)
+{
+    const struct scheme_policy *policy = &r->endpoint->policy;
+    const struct protocol_request verified = {policy, r->verified, r->test, &r->event,
+                                              r->api_error};
+
+    if (policy->scheme->packages != NULL)
+        return google_play_check(&verified, &r->signature);
+    if (policy->scheme->protocol == PROTOCOL_SNS)
+        sns_confirm(&verified);
+    return policy->scheme->protocol == PROTOCOL_MOLLIE ? mollie_fetch(&verified)
+                                                       : jsondoc_status(r->event.doc);
+}
+
+static enum status parse_element(void *cursors, int i, struct event *event)
+{
+    struct event_list cursor = ((const struct event_list *)cursors)[i];
+
+    return event_list_next(&cursor, event);
+}
+
+static enum status parse_wrapped_element(void *self, int i, struct event *event)
+{
+    const struct request *r = self;
+    enum status status;
+    struct buf alone;
+
+    memset(event, 0, sizeof(*event));
+    buf_init(&alone, SIZE_MAX - 1);
+    elements_wrap(&r->list, ((const char *const *)r->cursors.data)[i], &alone);
+    status = buf_failed(&alone) ? ST_NOMEM : event_replace(r->verified, alone.data, event);
+    buf_release(&alone);
+    return status;
+}
+
+/* Handlers of an endpoint without "each" expect a whole body. It stays one event if splitting would
+ * change its key, and in mode sync, which promises one transaction. */
+static enum status split_into_bodies(struct request *r)
+{
+    const struct scheme *scheme = r->endpoint->policy.scheme;
+
+    if (verified_element_secrets(r->verified) == NULL || r->endpoint->mode == MODE_SYNC ||
+        !elements_open(scheme, r->event.payload.exact, &r->list) || r->list.count == 1 ||
+        !elements_have_own_ids(scheme) || !elements_envelopes_fit(r->list.envelope, r->list.count))
+        return ST_OK;
+    for (const char *at = r->list.first; at != NULL; at = jsonpath_next(at))
+        buf_add(&r->cursors, &at, sizeof(at));
+    r->elements =
+        (struct event_source){(int)(r->cursors.len / sizeof(char *)), parse_wrapped_element, r};
+    return buf_status(&r->cursors, ST_NOMEM);
+}
+
+enum status request_split(struct request *r)
+{
+    struct event_list list;
+
+    buf_init(&r->cursors, SIZE_MAX - 1);
+    if (r->endpoint->policy.scheme->each == NULL)
+        return split_into_bodies(r);
+    event_list_begin(r->verified, &r->event, &list);
+    for (; list.next != NULL; event_list_skip(&list))
+        buf_add(&r->cursors, &list, sizeof(list));
+    r->elements =
+        (struct event_source){(int)(r->cursors.len / sizeof(list)), parse_element, r->cursors.data};
+    return buf_status(&r->cursors, ST_NOMEM);
+}
+
+/* Appends the record of original.h, with the headers that the sinks filter or order by. */
+static void add_original(struct request *r, struct buf *out)
+{
+    const char *places[CONF_SINKS_MAX * (CONF_PATTERNS_MAX + 2) + 1] = {NULL}, **next = places;
+
+    for (int i = 0; i < r->endpoint->forwards.count; i++) {
+        const struct conf_sink *sink = r->endpoint->forwards.sinks[i];
+
+        for (int n = 0; n < sink->when.count; n++)
+            *next++ = sink->when.of[n].place;
+        if (sink->order != NULL)
+            *next++ = sink->order;
+        if (sink->latest && r->endpoint->event_time != NULL)
+            *next++ = r->endpoint->event_time;
+    }
+    buf_text(out, ",\"original\":");
+    r->lacks_envelope = !original_record(
+        &(struct original_source){.policy = &r->endpoint->policy,
+                                  .request = r->http,
+                                  .secret = r->signature.secret,
+                                  .selection = r->endpoint->context,
+                                  .context = r->context.data,
+                                  .places = places,
+                                  .whole = &r->event,
+                                  .elements = (size_t)r->elements.count,
+                                  .element_secrets = verified_element_secrets(r->verified)},
+        out);
+}
+
+/* Appends the filters that decide which sinks get the event, if any sink has one. */
+static void add_filters(const struct conf_endpoint *endpoint, struct buf *out)
+{
+    int count = 0;
+
+    for (int i = 0; i < endpoint->forwards.count; i++) {
+        const struct conf_sink *sink = endpoint->forwards.sinks[i];
+
+        if (sink->event_types.count == 0 && sink->when.count == 0)
+            continue;
+        buf_format(out, "%s\"%s\":", count++ == 0 ? ",\"filters\":{" : ",", sink->name);
+        forward_filter_digests(sink, out);
+    }
+    if (count > 0)
+        buf_text(out, "}");
+}
+
+enum status request_describe(const struct request *r,
+                             void (*add)(const struct request *r, int i, const struct event *event,
+                                         struct buf *out),
+                             struct buf *out)
+{
+    enum status status = ST_OK;
+    struct event element;
+
+    if (r->elements.get == NULL)
+        add(r, 0, &r->event, out);
+    for (int i = 0; r->elements.get != NULL && i < r->elements.count && status == ST_OK; i++) {
+        status = r->elements.get(r->elements.self, i, &element);
+        if (status == ST_OK)
+            add(r, i, &element, out);
+        event_release(&element);
+    }
+    return status == ST_OK ? buf_status(out, ST_NOMEM) : status;
+}
+
+const char *request_key(const struct request *r, int i, const struct event *event)
+{
+    return event->id != NULL && r->keys != NULL && r->keys[i] != NULL ? r->keys[i] : event->id;
+}
+
+void request_forget_keys(struct request *r)
+{
+    free(r->keys);
+    db_rows_free(r->key_rows);
+    r->keys = NULL;
+    r->key_rows = NULL;
+}
+
+enum status request_add_context(struct request *r, const char *member)
+{
+    struct buf marked;
+
+    buf_init(&marked, SIZE_MAX - 1);
+    buf_format(&marked, "{%s,", member);
+    buf_text(&marked, r->context.len > 0 ? r->context.data + 1 : "\"headers\":{},\"query\":{}}");
+    buf_release(&r->context);
+    r->context = marked;
+    return buf_status(&marked, ST_NOMEM);
+}
+
+enum status request_note_arrival(struct request *r, int64_t arrived_us)
+{
+    char member[48];
+
+    snprintf(member, sizeof(member), "\"arrived_us\":%" PRId64, arrived_us);
+    return r->endpoint->forwards.count > 0 ? request_add_context(r, member) : ST_OK;
+}
+
+enum status request_annotate(struct request *r)
+{
+    struct buf members;
+    enum status status;
+
+    r->test |= r->event.type != NULL && strcmp(r->event.type, TEST_EVENT_TYPE) == 0;
+    buf_init(&members, SIZE_MAX - 1);
+    if (r->test)
+        buf_text(&members, ",\"test\":true");
+    if (!r->endpoint->builtin_handlers)
+        buf_text(&members, ",\"builtin_handlers\":false");
+    if (r->event.unreadable != NULL) /* a variant has no error in which to note this */
+        buf_text(&members, ",\"unreadable\":true");
+    if (r->endpoint->forwards.count > 0)
+        add_original(r, &members);
+    add_filters(r->endpoint, &members);
+    status = text_receipt_describe(r, &members);
+    if (status == ST_OK)
+        status = buf_status(&members, ST_NOMEM);
+    if (status == ST_OK && members.len > 0)
+        status = request_add_context(r, members.data + 1);
+    buf_release(&members);
+    return status;
+}
+
+enum status request_receipt(struct request *r, struct receipt *receipt)
+{
+    const struct scheme *scheme = r->endpoint->policy.scheme;
+    bool forwards = r->endpoint->forwards.count > 0 && event_filter(r->endpoint, &r->event) == NULL;
+
+    buf_release(&r->rules);
+    buf_init(&r->rules, SIZE_MAX - 1);
+    redelivery_rules(scheme, r->ambiguous_key, &r->rules);
+    if (forwards && !buf_failed(&r->rules)) {
+        r->rules.len--; /* reopens the object */
+        buf_text(&r->rules, ",\"forward\":");
+        forward_rules(r->endpoint, NULL, &r->rules);
+        buf_text(&r->rules, "}");
+    }
+    *receipt = (struct receipt){.provider = scheme->provider,
+                                .endpoint = r->endpoint->name,
+                                .event = &r->event,
+                                .request = r->context.len > 0 ? r->context.data : NULL,
+                                .rules = r->rules.data,
+                                .forwards = forwards,
+                                .test = r->test || r->replayed};
+    for (int i = 0; forwards && i < r->endpoint->forwards.count; i++)
+        receipt->ordered |= r->endpoint->forwards.sinks[i]->order != NULL;
+    return buf_status(&r->rules, ST_INTERNAL);
+}
+
+void request_log_outcome(struct log_line *line, const struct request *r)
+{
+    if (r->challenge != NULL) {
+        log_add(line, "outcome", "%s", outcome_word(OUTCOME_IGNORED));
+        log_text(line, "asked", r->challenge);
+        return;
+    }
+    log_add(line, "outcome", "%s", outcome_word(r->result.outcome));
+    if (r->result.outcome == OUTCOME_PARKED)
+        log_text(line, "parked", r->result.parked.why);
+    if (r->result.failure[0] != '\0')
+        log_text(line, "database", r->result.failure);
+    if (r->result.elements > 0) {
+        log_add(line, "elements", "%d", r->result.elements);
+        log_add(line, "duplicates", "%d", r->result.duplicates);
+    }
+    if (r->result.other_body)
+        log_add(line, "body", "differs");
+    if (r->lacks_envelope)
+        log_add(line, "withheld", "envelope");
+}
