@@ -179,7 +179,7 @@ bench: test-deps ## run the benchmarks
 	@+$(SUBMAKE) all $(B)/load $(B)/delay $(B)/empty.fcgi $(B)/connect
 	@B=$(B) python3 tests/bench/bench.py $(BENCH)
 	@$(if $(BENCH),,B=$(B) python3 tests/bench/outbox.py)
-	@$(if $(BENCH),,for name in workloads application apache cgi_forward idle backlog; do \
+	@$(if $(BENCH),,for name in workloads application apache cgi_forward idle backlog forwards; do \
 		B=$(B) python3 tests/bench/$$name.py $(BASELINE:%=--baseline %) || exit; done)
 	@$(if $(BENCH),,B=$(B) pytest-3 -qs tests/bench/large_messages.py tests/bench/graph_batch.py)
 

@@ -10,6 +10,7 @@
 #include "outbox/queue/sink_queue.h"
 #include "outbox/sink/rate.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { RENEWAL_SLACK_MS = 250, RECALL_EACH_MS = 10000 };
@@ -112,7 +113,9 @@ static enum status read_claim(struct active_attempts *active, const struct db_ro
                               int64_t lease_until, int got[][TIERS], struct attempt **list)
 {
     for (int row = 0; row < db_rows_count(rows); row++) {
+        struct sink_claim *claim;
         struct attempt *a;
+        enum tier tier;
         int i = 0;
 
         while (strcmp(active->conf->sinks[i].name, db_value(rows, row, CLAIM_SINK)) != 0)
@@ -120,11 +123,14 @@ static enum status read_claim(struct active_attempts *active, const struct db_ro
         a = attempt_new(rows, row, &active->conf->sinks[i], lease_until);
         if (a == NULL)
             return ST_NOMEM; /* the other rows are due again when their leases end */
-        if (!active->claims[i].demand.newest)
-            sink_cursor_pass(&active->claims[i].cursors[attempt_tier(a)],
-                             db_number(rows, row, CLAIM_DUE_US), a->row,
-                             got[i][attempt_tier(a)] == 0);
-        got[i][attempt_tier(a)]++;
+        claim = &active->claims[i];
+        tier = attempt_tier(a);
+        snprintf(claim->served[tier], sizeof(claim->served[tier]), "%s",
+                 db_value(rows, row, CLAIM_TENANT));
+        if (!claim->demand.newest && claim->served[tier][0] == '\0')
+            sink_cursor_pass(&claim->cursors[tier], db_number(rows, row, CLAIM_DUE_US), a->row,
+                             got[i][tier] == 0);
+        got[i][tier]++;
         *list = a;
         list = &a->next;
     }
@@ -383,6 +389,8 @@ static void retire(struct active_attempts *active, int64_t expired)
         active->owes_probe |= !a->message.probe && attempt_has_failed(a) &&
                               attempt_backoff(a) > RECOVERY_LONG_BACKOFF;
         sdk_notes_add(active->notes, active->conf, a);
+        if (a->state == ATTEMPT_RETURNED && !a->inherited) /* it has its old place again */
+            sink_claim_rewind(&active->claims[a->sink - active->conf->sinks]);
         if (a->verdict != VERDICT_DELIVERED || a->ordered) {
             if (!a->inherited)
                 sink_scheduler_notify(scheduler_of(active, a));

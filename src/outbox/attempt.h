@@ -27,6 +27,7 @@ enum {
     CLAIM_LOST_TOKEN, /* of the previous attempt, if that has recorded no result */
     CLAIM_EARLY_RETRIES,
     CLAIM_IS_RETRY,
+    CLAIM_TENANT,
 };
 
 enum attempt_state {

@@ -4,6 +4,8 @@
 -- name: dispatch_look
 -- Returns the members of struct queue_outlook, whether a message needs routing, and whether an order must be decided. The
 -- end of a sink's throttling counts as a due time. So does an expired lease at a held destination, which a sweep may end.
+-- The last column is {"SINK STATE": tenant}: the tenant after which claims must start, to serve first the one that has waited
+-- longest. Otherwise short runs would serve only the first names.
 WITH RECURSIVE
 -- include: sink_queue_fronts
 SELECT min(available_at) <= now(),
@@ -16,7 +18,11 @@ SELECT min(available_at) <= now(),
        ) - now()))::bigint,
        (SELECT true FROM outbox WHERE published_at IS NULL AND coalesce(routing, 0) = 0 ORDER BY id LIMIT 1),
        (SELECT true FROM hookonce_queue WHERE state = 'new' ORDER BY message_id LIMIT 1)
-         OR (SELECT true FROM hookonce_unsettled ORDER BY order_key LIMIT 1)
+         OR (SELECT true FROM hookonce_unsettled ORDER BY order_key LIMIT 1),
+       (SELECT json_object_agg(sink || ' ' || state, follows) FROM (
+          SELECT DISTINCT ON (sink, state) * FROM fronts
+           WHERE open AND tenant <> '' AND tenant NOT IN (SELECT split_part(endpoint, '/', 2) FROM hookonce_pauses)
+           ORDER BY sink, state, available_at) AS oldest)
   FROM fronts AS f WHERE open OR state = 'sending'
 
 -- name: dispatch_probe

@@ -317,10 +317,20 @@ static bool has_own_cause(const struct health *h, const struct finding *late)
     return false;
 }
 
-/* sink: one that takes forwards; NULL for all other messages. */
-static void evaluate_delay(struct health *h, const char *sink, struct sink_backlog backlog)
+/* Returns whether untried messages wait for a sink that only concurrency = 1 slows down. */
+static bool waits_for_turns(const struct conf_sink *sink, struct sink_backlog backlog)
+{
+    return conf_sink_takes_turns(sink) && sink->rate.count == 0 &&
+           backlog.waiting > backlog.resting + backlog.failing;
+}
+
+/* sink: one that takes forwards; NULL for all other messages. slowest: the index of the sink of the
+ * backlog's oldest message, or -1 if that is not known. */
+static void evaluate_delay(struct health *h, const char *sink, int slowest,
+                           struct sink_backlog backlog)
 {
     const struct queue_stats *q = &h->queues;
+    const char *what = sink != NULL ? "forwards" : "messages";
     int64_t seconds =
         backlog.oldest_seconds < q->unsent_seconds ? backlog.oldest_seconds : q->unsent_seconds;
     struct finding late = {.code = FINDING_MESSAGES_OVERDUE,
@@ -333,26 +343,42 @@ static void evaluate_delay(struct health *h, const char *sink, struct sink_backl
     if (late.count <= 0 || late.severity == SEVERITY_OK ||
         (delay_is_explained(h, late.severity) && (sink == NULL || has_own_cause(h, &late))))
         return;
-    findings_add(&h->findings, &late, "%s are unsent%s", sink != NULL ? "forwards" : "messages",
-                 q->dispatchers == 0 && !health_has_cron(h) ? " and no dispatcher is running" : "");
+    if (q->dispatchers == 0 && !health_has_cron(h)) {
+        findings_add(&h->findings, &late, "%s are unsent and no dispatcher is running", what);
+    } else if (slowest >= 0 && waits_for_turns(&h->conf->sinks[slowest], h->sinks[slowest])) {
+        late.remedy = REMEDY_CONFIG;
+        late.advice =
+            "make the route faster, or raise concurrency and set order to keep related events apart";
+        if (sink == NULL)
+            late.advice =
+                "make the receiver faster, or raise concurrency; each aggregate keeps its order";
+        findings_add(&h->findings, &late,
+                     "%s are unsent: %s cannot keep up with one event at a time", what,
+                     sink != NULL ? "the route" : h->sinks[slowest].name);
+    } else {
+        findings_add(&h->findings, &late, "%s are unsent", what);
+    }
 }
 
 static void evaluate_outbox(struct health *h)
 {
     struct sink_backlog others = health_other_messages(h);
+    int slowest = -1;
 
     if (h->conf == NULL)
         others.oldest_seconds = h->queues.unsent_seconds;
     for (int i = 0; h->conf != NULL && i < h->sink_count; i++) {
         const struct conf_endpoint *source = h->conf->sinks[i].forwarded;
 
-        if (source != NULL && pauses_find(h->pauses, source->name) < 0)
-            evaluate_delay(h, h->sinks[i].name, h->sinks[i]);
-        else if (source == NULL && h->sinks[i].oldest_seconds > others.oldest_seconds)
+        if (source != NULL && pauses_find(h->pauses, source->name) < 0) {
+            evaluate_delay(h, h->sinks[i].name, i, h->sinks[i]);
+        } else if (source == NULL && h->sinks[i].oldest_seconds > others.oldest_seconds) {
             others.oldest_seconds = h->sinks[i].oldest_seconds;
+            slowest = i;
+        }
     }
     if (!conf_only_forwards(h->conf))
-        evaluate_delay(h, NULL, others);
+        evaluate_delay(h, NULL, slowest, others);
 }
 
 static void classify_unrouted(struct health *h, struct finding *f, const struct db_rows *rows,

@@ -38,12 +38,14 @@ void sink_claim_rewind(struct sink_claim *claim)
     memset(claim->cursors, 0, sizeof(claim->cursors));
 }
 
-static struct jsonbuild add_tier(struct jsonbuild tiers, enum tier tier, int most)
+static struct jsonbuild add_tier(struct jsonbuild tiers, const struct sink_claim *claim,
+                                 enum tier tier, int most)
 {
     const struct jsonbuild options = jsonbuild_object(tiers, NULL);
 
     jsonbuild_text(options, "states", tier == TIER_RETRIES ? "{sending,retrying}" : "{pending}");
     jsonbuild_number(options, "most", most);
+    jsonbuild_text(options, "served", claim->served[tier]);
     return options;
 }
 
@@ -66,10 +68,10 @@ static void add_claim(struct jsonbuild root, const struct conf_sink *sink,
         jsonbuild_bool(options, "takes_turns", true);
     tiers = jsonbuild_array(options, "tiers");
     if (demand->newest)
-        jsonbuild_bool(add_tier(tiers, TIER_UNTRIED, 1), "newest", true);
+        jsonbuild_bool(add_tier(tiers, claim, TIER_UNTRIED, 1), "newest", true);
     for (int i = 0; i < TIERS; i++) {
         enum tier tier = demand->order[i];
-        const struct jsonbuild tier_options = add_tier(tiers, tier, demand->of_tier[tier]);
+        const struct jsonbuild tier_options = add_tier(tiers, claim, tier, demand->of_tier[tier]);
 
         if (claim->cursors[tier].partial)
             add_cursor(tier_options, &claim->cursors[tier]);

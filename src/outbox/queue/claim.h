@@ -6,8 +6,8 @@
 #include "outbox/sink/scheduler.h"
 #include "postgres/rescan.h"
 
-/* Where the next claim starts in a tier of a sink's queue; postgres/rescan.h says why. The order
- * within an aggregate does not depend on it. Zeroed, the claim starts at the beginning. */
+/* Where the next claim starts among a tier's deliveries that have no tenant; postgres/rescan.h says
+ * why. The order within an aggregate does not depend on it. Zeroed, it starts at the beginning. */
 struct sink_cursor {
     bool partial;   /* the claim starts after the position */
     bool caught_up; /* the last claim got less than it wanted: only recent rows are read */
@@ -18,8 +18,7 @@ struct sink_cursor {
 /* Call before a claim. Resets the cursor if a full scan is due. */
 void sink_cursor_begin(struct sink_cursor *c);
 /* Call for each delivery of a claim; first: it is the first of its tier. The cursor moves only past
- * the earliest, because a claim may leave earlier deliveries of other tenants than it has served.
- */
+ * the earliest, because a tier's states are read one after the other. */
 void sink_cursor_pass(struct sink_cursor *c, int64_t due_us, int64_t message_id, bool first);
 /* Call after a successful claim. began: the clock_ms at which the claim started. */
 void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up);
@@ -27,7 +26,8 @@ void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up);
 /* One sink's part of a claim. */
 struct sink_claim {
     struct sink_demand demand;
-    struct sink_cursor cursors[TIERS]; /* not moved if demand.newest is set */
+    struct sink_cursor cursors[TIERS];       /* not moved if demand.newest is set */
+    char served[TIERS][CONF_TENANT_MAX + 1]; /* the next claim starts after this tenant */
     bool awaits_turn; /* set by the claim: deliveries are due, but another attempt has the turn */
 };
 

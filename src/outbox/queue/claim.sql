@@ -2,19 +2,23 @@
 -- import: outbox/queue/sink_queue.sql
 
 -- part: claim_tenants
--- The tenants for which the sink "wanted" has deliveries in the state of_state, and that are neither held nor paused. Each
--- costs one index look-up. The empty tenant stands for a sink without tenants.
-WITH RECURSIVE found (tenant) AS (
-  SELECT ''
+-- The tenants for which the sink "wanted" has deliveries in the state of_state, and that are neither held nor paused. They form
+-- a ring in the order of their names, which is read from after the tenant that was served last, and only as far as the claim
+-- needs it. Each costs one index look-up. The empty tenant stands for a sink without tenants, and is where the ring wraps.
+WITH RECURSIVE ring (tenant, wrapped) AS (
+  SELECT tier.served, false
   UNION ALL
-  SELECT next.* FROM found, LATERAL (
-    SELECT tenant FROM hookonce_queue
-     WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state) = (wanted.name, of_state) AND tenant > found.tenant
-     ORDER BY tenant LIMIT 1) AS next
+  SELECT coalesce(next.tenant, ''), wrapped OR next.tenant IS NULL
+    FROM ring LEFT JOIN LATERAL (
+           SELECT tenant FROM hookonce_queue
+            WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state) = (wanted.name, of_state) AND tenant > ring.tenant
+            ORDER BY tenant LIMIT 1) AS next ON true
+   WHERE (NOT wrapped OR ring.tenant < tier.served) AND (NOT wrapped OR next.tenant IS NOT NULL)
 )
-SELECT tenant FROM found
- WHERE tenant = '' OR wanted.name || '/' || tenant NOT IN (TABLE held)
-                      AND concat($forwards ->> wanted.name, '/', tenant) NOT IN (SELECT endpoint FROM hookonce_pauses)
+SELECT tenant FROM ring
+ WHERE wrapped = (tenant <= tier.served)
+   AND (tenant = '' OR wanted.name || '/' || tenant NOT IN (TABLE held)
+                       AND concat($forwards ->> wanted.name, '/', tenant) NOT IN (SELECT endpoint FROM hookonce_pauses))
 
 -- part: claim_due
 -- Follows a select list: the due deliveries in the state of_state to one tenant.
@@ -23,28 +27,24 @@ WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state, tenant) = (w
   AND available_at <= now()
 
 -- part: claim_tier
--- Locks the first due deliveries in a tier of a sink. The tenant that has waited longest is served first, from the tier's
--- cursor on. With tier.newest, only the newest delivery is taken.
+-- Locks the first due deliveries in a tier of a sink, tenant by tenant. The tier's cursor has a time only for the empty
+-- tenant. With tier.newest, only a tenant's newest delivery is taken.
 SELECT of_tenant.*
-  FROM (SELECT of_state, tenant, start.*
-          FROM unnest(tier.states) AS of_state, LATERAL (
-                 -- include: claim_tenants
-               ) AS open, LATERAL (
-                 (SELECT available_at, message_id
-                    -- include: claim_due
-                    AND tier.newest IS NULL
-                    AND (available_at, message_id) > (greatest(timestamptz 'epoch' + coalesce(tier.due_us, 0) * interval '1 microsecond',
-                                                               CASE WHEN tier.caught_up THEN now() - interval '5 seconds' END),
-                                                      coalesce(tier.after_id, 0))
-                   ORDER BY 1, 2 LIMIT 1)
-                 UNION ALL
-                 (SELECT available_at, message_id
-                    -- include: claim_due
-                    AND tier.newest ORDER BY 1 DESC, 2 DESC LIMIT 1)) AS start (start_at, start_id)
-         ORDER BY CASE WHEN tier.newest THEN start_at END DESC, start_at, start_id OFFSET 0) AS open, LATERAL (
+  FROM unnest(tier.states) AS of_state, LATERAL (
+         -- include: claim_tenants
+       ) AS open, LATERAL (
+       SELECT greatest(timestamptz 'epoch', CASE WHEN open.tenant = '' THEN
+                greatest(timestamptz 'epoch' + tier.due_us * interval '1 microsecond',
+                         CASE WHEN tier.caught_up THEN now() - interval '5 seconds' END) END),
+              coalesce(tier.after_id, 0)
+        WHERE tier.newest IS NULL
+       UNION ALL
+       (SELECT available_at, message_id - 1
+          -- include: claim_due
+          AND tier.newest ORDER BY available_at DESC, message_id DESC LIMIT 1)) AS start (after_at, after_id), LATERAL (
        SELECT ctid AS row_version, available_at AS due_at, lease_token AS lost_token
          -- include: claim_due
-         AND (available_at, message_id) >= (start_at, start_id) AND attempts < $max_attempts
+         AND (available_at, message_id) > (after_at, start.after_id) AND attempts < $max_attempts
          AND CASE
              WHEN order_key IS NOT NULL AND
                   -- include: sink_queue_overtaken
@@ -88,8 +88,9 @@ SELECT name FROM wanted
 
 -- name: sink_queue_claim
 -- Leases due deliveries. One whose lease has expired is due again.
---   $sinks     {sink: {most, takes_turns, tiers: [{states, most, newest, and the members of its struct sink_cursor}]}}
+--   $sinks     {sink: {most, takes_turns, tiers: [{states, most, newest, served, and the members of its struct sink_cursor}]}}
 --              A tier has the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
+--              served is the tenant that got the tier's last turn, or "".
 --   $forwards  {sink: the endpoint that forwards to it, or ""}
 -- Returns the CLAIM_ columns of attempt.h.
 WITH
@@ -98,7 +99,7 @@ WITH
   SELECT of_sink.* FROM wanted, LATERAL (
     SELECT of_tier.*
       FROM jsonb_to_recordset(options -> 'tiers')
-           AS tier (states text[], most integer, newest boolean, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
+           AS tier (states text[], most integer, newest boolean, served text, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
              -- include: claim_tier
            ) AS of_tier
      LIMIT (options ->> 'most')::integer) AS of_sink
@@ -111,7 +112,7 @@ WITH
          lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
     FROM due WHERE ctid = row_version
   RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, lost_token, failed_attempt, last_error,
-            unconfirmed_at, early_retries, order_key
+            unconfirmed_at, early_retries, order_key, tenant
 )
 SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        CASE WHEN forward THEN '' -- its body is in the receipt
@@ -124,7 +125,7 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        -- and resets first_sent_at.
        CASE WHEN failed_attempt IS NOT NULL AND attempts IN (1, failed_attempt + 1) THEN coalesce(last_error, 'failed') END,
        (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), order_key IS NOT NULL, lost_token, early_retries,
-       attempts > 1 OR last_error IS NOT NULL
+       attempts > 1 OR last_error IS NOT NULL, tenant
   FROM leased, LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type, aggregate_id,
                                created_at, payload, sink IS NOT NULL AS forward
                           FROM outbox WHERE id = message_id OFFSET 0) AS message

@@ -67,7 +67,9 @@ SELECT
      SET (state, lease_token, attempts, available_at, first_sent_at, last_error, failed_attempt, unconfirmed_at, outage) = (
          SELECT CASE WHEN outcome = 'running' THEN 'sending' WHEN outcome = 'dead' THEN 'dead'
                      WHEN outcome = 'returned' AND attempts = 1 THEN 'pending' ELSE 'retrying' END,
-                CASE WHEN outcome = 'running' THEN token END, attempts - (outcome = 'returned')::integer, now() + make_interval(secs => wait),
+                CASE WHEN outcome = 'running' THEN token END, attempts - (outcome = 'returned')::integer,
+                -- An untried delivery that was never started keeps its place.
+                CASE WHEN outcome = 'returned' AND attempts = 1 THEN least(waiting_since, now()) ELSE now() + make_interval(secs => wait) END,
                 CASE WHEN seen THEN first_sent_at END, coalesce(error, last_error),
                 CASE WHEN error IS NULL THEN failed_attempt WHEN failed_itself THEN attempts END,
                 nullif(ARRAY(SELECT at FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at

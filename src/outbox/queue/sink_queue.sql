@@ -19,12 +19,13 @@ SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled
 
 -- part: sink_queue_fronts
 -- Follows WITH RECURSIVE. Defines "fronts": the earliest due time in each state of each destination, and whether that is open, so not held.
--- It takes one index look-up for each, whatever the backlog.
+-- It takes one index look-up for each, whatever the backlog. follows is the tenant before it in that sink and state, or empty.
 every_front AS (
-  (SELECT sink, state, tenant, available_at FROM hookonce_queue
+  (SELECT sink, state, tenant, available_at, '' AS follows FROM hookonce_queue
     WHERE state IN ('pending', 'sending', 'retrying') ORDER BY 1, 2, 3, 4 LIMIT 1)
   UNION ALL
-  SELECT next.* FROM every_front AS previous, LATERAL (
+  SELECT next.*, CASE WHEN (next.sink, next.state) = (previous.sink, previous.state) THEN previous.tenant ELSE '' END
+    FROM every_front AS previous, LATERAL (
     SELECT sink, state, tenant, available_at FROM hookonce_queue
      WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state, tenant) > (previous.sink, previous.state, previous.tenant)
      ORDER BY 1, 2, 3, 4 LIMIT 1) AS next

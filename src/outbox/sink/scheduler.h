@@ -21,7 +21,7 @@ struct sink_demand {
     int most;               /* in all; 0: the sink is left out of the claim */
     int of_tier[TIERS];     /* the most from each tier */
     enum tier order[TIERS]; /* in which the tiers are read */
-    bool newest;            /* prefer the newest untried message; most is then 1 */
+    bool newest;            /* prefer a tenant's newest untried message; most is then 1 */
 };
 
 /* Returns the tier from which an attempt was claimed. */

@@ -159,7 +159,7 @@ class Dashboard(HandsCase):
             conf.flush()
             env, body = hook.environment(HOOKONCE_CONF=conf.name), hook.event("evt_1", "a.b", {})
             self.assertAnswer(hook.cgi(env, hook.signed(body), body), 200)
-            self.db.sql("UPDATE outbox SET created_at = now() - interval '1 hour'")
+            self.db.sql("UPDATE outbox SET created_at = now() - interval '1 hour'; UPDATE hookonce_queue SET waiting_since = now() - interval '1 hour'")
             self.assertGreaterEqual(float(self.ask("Oldest unsent message", role)[0][0]), 3600)  # although no dispatcher has ever run
             (_, series, seconds), = self.ask("Queue latency, 95th percentile", role)
             self.assertEqual((series, float(seconds) >= 3600), ("billing to app", True))

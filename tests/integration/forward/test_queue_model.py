@@ -1,6 +1,6 @@
 """Guarantees 1, 2 and 7 for forwards and messages: in random histories of the queue, each application gets what the reference model
 says (tests/lib/outbox/queue_model.py), when the retry rule says (queue_schedule.py), and the queue drains. MODEL_SEED=7 repeats one
-history; MODEL_SEEDS=1-200 plays many."""
+history; MODEL_SEEDS=1-200 plays many. From seed 1000 on, the sinks have concurrency = 1, and no due delivery may starve."""
 import contextlib
 import os
 
@@ -11,8 +11,8 @@ import simulated_time
 from queue_history import History
 
 # With B set to a build of 1.2.0, 11 finds a newer state that is discarded after a restore, 159 a message that an edit drops, and
-# 198 a bad event that runs too often beside a good one that is postponed. 195 has tenants, outages and a daemon.
-SEEDS = "11,159,195,198"
+# 198 a bad event that runs too often beside a good one that is postponed. 195 has tenants, outages and a daemon. The last two take turns.
+SEEDS = "11,159,195,198,1000,1001"
 
 
 def seeds():

@@ -52,6 +52,7 @@ class States(Forward):
         self.forward()
         self.deliver(event("evt_1"))
         self.db.sql("UPDATE outbox SET created_at = %s; UPDATE webhook_inbox SET received_at = %s" % (LATER, LATER))
+        self.db.sql("UPDATE hookonce_queue SET waiting_since = " + LATER)
         for command in "list", "outbox":
             self.assertEqual([row["age_seconds"] for row in json.loads(self.cli(command, "--json"))], [0])
         self.assertNotRegex(self.cli("status") + self.cli("status", "--json"), r"[ :]-3\d\d\d")

@@ -59,7 +59,7 @@ class Quick(Case):
         self.deliver(event("b"))
         self.deliver(event("a"))
         self.assertEqual((self.sent(), self.effects(), self.db.count(hook.MESSAGES, "attempts > 0")), ([], [], 0))
-        self.db.sql("UPDATE outbox SET created_at = now() - interval '1 day'")
+        self.db.sql("UPDATE hookonce_queue SET waiting_since = now() - interval '1 day'")
         for more in (), ("--database", self.db.url):
             finding, = json.loads(self.cli("status", "--json", *more))["findings"]
             self.assertEqual((finding["code"], finding["count"]), ("endpoint_paused", 2))

@@ -58,7 +58,7 @@ class BacklogSite:
         self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '14 hours';"
                     "UPDATE outbox SET created_at = now() - interval '14 hours';"
                     "INSERT INTO webhook_answers VALUES (now() - interval '15 hours', 'billing', 'p', 200, 'accepted', 1, now());"
-                    "UPDATE hookonce_queue SET available_at = now() + interval '1 day'")
+                    "UPDATE hookonce_queue SET available_at = now() + interval '1 day', waiting_since = now() - interval '14 hours'")
         self.size = 1
 
     def grow(self, size, states=tuple(STATES)):

@@ -9,18 +9,20 @@ from queue_schedule import DELIVERED, LEASE, REFUSED, Attempt
 DEFAULT_MAX_ATTEMPTS = 100
 DRAIN_SECONDS = 20
 PACED_FAILURES = 40  # after so many at a sink, the pacing of a dead receiver may end a drain or throttle a tenant
+LEASED = "state = 'sending' AND available_at > now()"  # a condition on hookonce_queue
 FINISHED = ("processed", "ignored")  # states in the view hookonce_forwards
 FAILED_ATTEMPT = re.compile(r"sink=(\w+) outcome=(?:failed|rests) message=\S*?(evt_\d+_\w)")
 
 
 class CheckedSite(queue_site.Site):
     """Of hookonce's state, the checks read only what is finished, in the view hookonce_forwards and the table outbox. A refused
-    connection reaches no application, so those attempts are taken from the dispatcher's log."""
+    connection reaches no application, so those attempts are taken from the dispatcher's log. The applications serve one
+    request at a time, so simultaneous attempts are counted by their leases."""
 
-    def __init__(self, clock, seed, tenants, kinds, delays, unrouted, has_handler, max_attempts):
+    def __init__(self, clock, seed, tenants, kinds, delays, unrouted, has_handler, max_attempts, takes_turns):
         """kinds and delays: each forward's class of application, and its delay in seconds."""
         keys = {sink: ["once = on"] * kind.once + ["delay = %ds" % delays[sink]] * (delays[sink] > 0) for sink, kind in kinds.items()}
-        super().__init__(clock, tenants, keys, unrouted, has_handler)
+        super().__init__(clock, tenants, keys, unrouted, has_handler, takes_turns)
         self.seed, self.max_attempts, self.unrouted = seed, max_attempts, unrouted
         self.routes = [kind(self, sink, tenant, sink, delays[sink]) for sink, kind in kinds.items() for tenant in tenants]
         self.subscribers = [Plain(self, sink, "", "order") for sink in self.filters]
@@ -110,7 +112,7 @@ class CheckedSite(queue_site.Site):
 
     def ready(self, app):
         """The events that nothing but their schedule keeps from being sent to this application."""
-        if not app.schedule.is_open(app.run):
+        if not app.schedule.is_open(app.run) or self.takes_turns and app.run.began < self.leased_until:
             return []
         return [event for event in app.unfinished
                 if event in app.model.wanted and self.takes(app, event) and not app.is_busy_with(event)
@@ -124,6 +126,8 @@ class CheckedSite(queue_site.Site):
             self.route_messages()
         if app is not self.app_of(app.sink, event) or not self.takes(app, event) and event not in app.unfiltered:
             app.report(["%r is sent, although this destination does not take it" % (event,)])
+        if self.takes_turns and self.db.count("hookonce_queue", "sink = '%s' AND %s" % (app.sink, LEASED)) > 1:
+            app.report(["%r is sent while another attempt has the turn" % (event,)])
         response = app.choose(event, self.flaky)
         self.note("    %s gets %r: commits %s, responds %s, echo %s%s" % (
             destination, event, response.when or "never", response.status, response.echo, ", with Retry-After" * (response.retry_after > 0)))
@@ -154,9 +158,10 @@ class CheckedSite(queue_site.Site):
     # Dispatchers
 
     @contextlib.contextmanager
-    def dispatching(self, *args, flaky=False, interruption=None, racing=(), **more):
+    def dispatching(self, *args, flaky=False, interruption=None, racing=(), cut_short=False, **more):
         """Starts dispatchers, and checks their run when they have ended. flaky: the applications respond at random.
-        interruption() is called before the first response. racing: the events that will arrive meanwhile."""
+        interruption() is called before the first response. racing: the events that will arrive meanwhile.
+        cut_short: they may end while deliveries are due."""
         self.flaky, self.interruption, self.racing = flaky, interruption, racing
         self.route_messages()
         self.read_states()
@@ -166,7 +171,7 @@ class CheckedSite(queue_site.Site):
         self.start(*args, *(("--max-attempts", str(self.max_attempts)) if self.max_attempts != DEFAULT_MAX_ATTEMPTS else ()), **more)
         yield
         killed = -9 in self.serve_until_exit(expected=(0, -9))
-        self.end_run(killed, complete="--drain" in args and not killed and self.clock.now() < began + DRAIN_SECONDS)
+        self.end_run(killed, complete="--drain" in args and not killed and not cut_short and self.clock.now() < began + DRAIN_SECONDS)
         self.interruption, self.racing = None, ()
 
     def end_run(self, killed, complete):
@@ -189,8 +194,10 @@ class CheckedSite(queue_site.Site):
             for event in app.unfinished:
                 app.schedule.is_unfinished(event)
 
-    def dispatch(self, command="dispatch", **more):
-        with self.dispatching(command, "--drain", "--max-time", "%ds" % DRAIN_SECONDS, **more):
+    def dispatch(self, command="dispatch", cut_short=False, **more):
+        """A drain would spend all its time waiting for a turn that a killed dispatcher has, so it then gets little."""
+        waits = self.takes_turns and self.db.count("hookonce_queue", LEASED) > 0
+        with self.dispatching(command, "--drain", "--max-time", "%ds" % (2 if waits else DRAIN_SECONDS), cut_short=cut_short or waits, **more):
             pass
 
     def await_daemon(self):

@@ -11,6 +11,7 @@ from queue_site import EVENT_TYPE, FORWARDS, MESSAGE_TYPES
 from simulated_time import HOUR, MINUTE
 
 STEPS = 20
+FIRST_SEED_WITH_TURNS = 1000  # from this seed on, every sink has concurrency = 1, and several processes share a drain
 DRAINS = 24  # a history that has had so many begins no further episode, which keeps it cheap
 AGGREGATES = "abc"
 NEW = ("accepted", "processed")  # outcomes of a delivery
@@ -33,7 +34,8 @@ class History(CheckedSite):
         kinds = dict(zip(FORWARDS, chance.sample([Plain, Plain, Echoing, Echoing, Sharing, Sharing], 3)))
         super().__init__(clock, seed, tenants=chance.choice((("",), ("",), ("acme", "zeta"))), kinds=kinds,
                          delays={sink: 5 * (chance.random() < 0.07) for sink in FORWARDS}, unrouted=chance.choice(list(FORWARDS)),
-                         has_handler=chance.random() < 0.5, max_attempts=chance.choice((4, DEFAULT_MAX_ATTEMPTS, DEFAULT_MAX_ATTEMPTS)))
+                         has_handler=chance.random() < 0.5, max_attempts=chance.choice((4, DEFAULT_MAX_ATTEMPTS, DEFAULT_MAX_ATTEMPTS)),
+                         takes_turns=seed >= FIRST_SEED_WITH_TURNS)
         self.weights = {**self.WEIGHTS, **{name: weight for name, weight in self.OPTIONAL.items() if chance.random() < 0.7}}
         self.shuffles = chance.random() < 0.6
         self.spooled, self.drains = {}, 0
@@ -44,6 +46,8 @@ class History(CheckedSite):
     def play(self):
         """Raises an AssertionError with the seed and the history."""
         names = self.random.choices(list(self.weights), self.weights.values(), k=STEPS)
+        if self.takes_turns:
+            names.insert(self.random.randrange(STEPS), "backlog")
         try:
             for number, name in enumerate(["back_up_applications", "live_events", *names, "settle"]):
                 self.random = random.Random("%d %d" % (self.seed, number))  # timing in one step must not change the later ones
@@ -133,7 +137,7 @@ class History(CheckedSite):
     # Dispatchers
 
     def drain(self):
-        self.dispatch(flaky=self.random.random() < 0.75)
+        self.dispatch(flaky=self.random.random() < 0.75, processes=3 if self.takes_turns else 1)
 
     def cron(self, *intervals):
         for minutes in intervals:
@@ -154,6 +158,25 @@ class History(CheckedSite):
                 self.processes[0].kill()
         requests = self.random.randrange(6)
         self.dispatch(flaky=True, interruption=lambda: kill_after(requests))
+
+    def backlog(self):
+        """Events arrive faster than short runs send them, and the object A keeps changing. No delivery may starve: an object gets its
+        first request before every object whose first event has arrived only after the next run."""
+        self.late_commits()
+        arrived = {}  # by event: how many runs came before it
+        for run, aggregates in enumerate(("BCDAE", "FGA", "HIA")):
+            for aggregate in aggregates:
+                event, = self.create_events(1, aggregate)
+                arrived[event] = run
+                self.arrive(event)
+            self.clock.advance(5 * MINUTE)  # ends the delays, and the leases of a killed dispatcher
+            self.dispatch(interruption=lambda: self.processes[0].terminate(), cut_short=True)
+        self.dispatch(processes=3)
+        for app in self.routes:
+            waiting = {event.aggregate: run for event, run in reversed(arrived.items()) if event.tenant == app.tenant}
+            for event in (event for event in app.requests if event in arrived and event.aggregate in waiting):
+                since = waiting.pop(event.aggregate)
+                app.report("%s starves: %r is sent first" % (other, event) for other, run in waiting.items() if run < since)
 
     def event_during_drain(self):
         event, = self.create_events(1)

@@ -97,12 +97,12 @@ class Site:
     Commands and dispatchers read the configuration "conf", which the operator edits. "responder" is the same without edits,
     "spooling" has a spool and no database, "spool" has both, and "unrouted" lacks one forward."""
 
-    def __init__(self, clock, tenants, forwards, unrouted, has_handler):
-        """tenants: their names, or only "". forwards: further keys for each of FORWARDS."""
+    def __init__(self, clock, tenants, forwards, unrouted, has_handler, takes_turns):
+        """tenants: their names, or only "". forwards: further keys for each of FORWARDS. takes_turns: every sink has concurrency = 1."""
         self.clock, self.began, self.log, self.faults = clock, clock.advance_to_monday(), [], []
         self.db, self.dump, self.responder, self.processes = hook.Database(), None, None, []
         self.dir = pathlib.Path(tempfile.mkdtemp(dir="/var/tmp"))  # a spool must not be on a tmpfs
-        self.tenants, self.forward_keys = tenants, forwards
+        self.tenants, self.forward_keys, self.takes_turns = tenants, forwards, takes_turns
         self.filters = dict.fromkeys(MESSAGE_SINKS if has_handler else (), MESSAGE_TYPES)  # None: the sink is removed
         self.servers = {sink: Server(self, Route) for sink in (*forwards, *self.filters)}
         self.api = Server(self, Api)
@@ -136,16 +136,17 @@ class Site:
         tenant = "{tenant}" if any(self.tenants) else ""
         files = "file:%s/%s" % (self.dir, tenant or "billing")
         forwards = [sink for sink in FORWARDS if sink != without]
+        limit = "concurrency = 1" * self.takes_turns
         lines = ["# saved at %f" % self.clock.now(), "database = " + database, "spool = %s/files" % self.dir if spools else "",
                  "[endpoint billing]", "path = " + self.path(tenant), "provider = stripe", "secret = %s.secret" % files,
                  "api = " + self.api.url, "api_key = %s.key" % files, *("forward = " + sink for sink in forwards)]
         for sink in forwards:
             lines += ["[sink %s]" % sink, "url = %s/%s%s/events" % (self.servers[sink].url, sink, tenant and "/" + tenant), "timeout = 3m",
-                      FORWARDS[sink], *self.forward_keys[sink]]
+                      limit, FORWARDS[sink], *self.forward_keys[sink]]
         for sink, types in self.filters.items():
             if types:
                 lines += ["[sink %s]" % sink, "type = http", "url = %s/%s/events" % (self.servers[sink].url, sink), "timeout = 3m",
-                          "secret = " + "c2VjcmV0" * 5, "idempotency_window = off", "event_type = " + ", ".join(types)]
+                          limit, "secret = " + "c2VjcmV0" * 5, "idempotency_window = off", "event_type = " + ", ".join(types)]
         self.write(name, "\n".join(lines) + "\n")
 
     def save_configuration(self):
@@ -181,7 +182,7 @@ class Site:
     # Commands
 
     def start(self, *args, conf="conf", processes=1):
-        self.note("  $ hookonce %s%s" % (" ".join(args), " (twice at once)" * (processes > 1)))
+        self.note("  $ hookonce %s%s" % (" ".join(args), " (%d at once)" % processes * (processes > 1)))
         with open(self.dir / "output", "w") as output:
             self.processes = [subprocess.Popen([hook.OPERATOR, *args], env=self.environment(conf), stdin=subprocess.DEVNULL, stdout=output, stderr=output)
                               for _ in range(processes)]
