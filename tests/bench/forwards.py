@@ -1,5 +1,6 @@
 """How fast one dispatcher drains a backlog of forwards, on a private PostgreSQL that flushes its commits. Prints medians of the
-forwards a second, and of the pages and transactions that each costs. With a baseline, the two builds run in turn.
+forwards a second, and of what each costs: pages, transactions, and the CPU time of dispatcher and database.
+With a baseline, the two builds run in turn.
     [B=BUILD] python3 tests/bench/forwards.py [--baseline BUILD] [--rounds N] [--events N] [--only CASE...]
 """
 import argparse
@@ -46,17 +47,25 @@ def configure(directory: pathlib.Path, database: str, port: int, case: str) -> d
     return hook.environment(HOOKONCE_CONF=str(directory / "conf"))
 
 
-def run(server: str, build: str, case: str, events: int) -> tuple[float, float, float]:
-    """Returns the forwards a second, and the pages and transactions for each."""
+def ended_cpu_ms(parent: int) -> float:
+    """The CPU time of the children that a process has waited for."""
+    fields = pathlib.Path("/proc/%d/stat" % parent).read_text().rpartition(")")[2].split()
+    return (int(fields[13]) + int(fields[14])) * 1000 / os.sysconf("SC_CLK_TCK")
+
+
+def run(server: str, build: str, case: str, events: int) -> tuple[float, ...]:
+    """Returns the forwards a second, and the pages, transactions and CPU milliseconds for each."""
     db, receiver, ask = hook.Database(migrate=False, server=server), Receiver(), hook.server_session(server).run
     tenants = CASES[case][1]
+    postmaster = int(ask("SELECT split_part(pg_read_file('postmaster.pid'), E'\\n', 1)")[0][0])
 
     def command(*args: str) -> None:
         subprocess.run([build + "/hookonce", *args], env=env, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
-    def counters() -> list[int]:
+    def counters() -> list[float]:
         hook.wait_for(lambda: not ask("SELECT pid FROM pg_stat_activity WHERE datname = '%s'" % db.name))
-        return [int(n) for n in ask("SELECT blks_hit + blks_read, xact_commit FROM pg_stat_database WHERE datname = '%s'" % db.name)[0]]
+        counts, = ask("SELECT blks_hit + blks_read, xact_commit FROM pg_stat_database WHERE datname = '%s'" % db.name)
+        return [*map(int, counts), ended_cpu_ms(postmaster) + ended_cpu_ms(os.getpid())]
 
     with tempfile.TemporaryDirectory() as directory:
         env = configure(pathlib.Path(directory), db.url, receiver.port, case)
@@ -70,11 +79,11 @@ def run(server: str, build: str, case: str, events: int) -> tuple[float, float, 
         before, began = counters(), time.monotonic()
         command("dispatch", "--drain")
         took = time.monotonic() - began
-    pages, transactions = (after - earlier for after, earlier in zip(counters(), before))
+    costs = [(after - earlier) / events for after, earlier in zip(counters(), before)]
     db.close()
     if len(receiver.deliveries) != events:
         sys.exit("%s: %s has sent %d of %d events" % (case, build, len(receiver.deliveries), events))
-    return events / took, pages / events, transactions / events
+    return events / took, *costs
 
 
 def main() -> None:
@@ -92,7 +101,7 @@ def main() -> None:
             for case in args.only:
                 rounds = [[run(server, build, case, args.events) for build in builds] for _ in range(args.rounds)]
                 for name, runs in zip(("this build", "baseline"), zip(*rounds)):
-                    print("%-11s %-11s %7.1f/s %7.1f pages %6.2f transactions" % (case, name, *map(statistics.median, zip(*runs))), flush=True)
+                    print("%-11s %-11s %7.1f/s %7.1f pages %6.2f transactions %6.2f ms CPU" % (case, name, *map(statistics.median, zip(*runs))), flush=True)
         finally:
             hook.cluster("remove", directory + "/pg")
 
