@@ -6,17 +6,7 @@
 #include "admin/audit.h"
 #include "conf/conf.h"
 
-enum { PURGE_NEVER = -1, PURGE_STEP_MS = 60000 };
-
-enum purge_age {
-    PURGE_PAYLOADS,
-    PURGE_KEYS,
-    PURGE_DEAD_LETTERS,
-    PURGE_MESSAGES,
-    PURGE_REVIEWS,
-    PURGE_RESPONSES,
-    PURGE_AGES
-};
+enum { PURGE_STEP_MS = 60000 };
 
 enum purge_count {
     PURGED_PAYLOADS, /* blanked */
@@ -31,7 +21,7 @@ enum purge_count {
 };
 
 struct purge {
-    int64_t seconds[PURGE_AGES]; /* retention; all but payloads and keys may be PURGE_NEVER */
+    int64_t seconds[KEEP_KINDS]; /* retention; all but payloads and keys may be KEEP_FOREVER */
     const struct conf *conf;     /* may be NULL; the messages that its sinks take never expire */
     int batch_blocks;            /* blocks of the inbox in each transaction */
     bool logs_options;           /* log a run with new options even if it changed nothing */

@@ -25,11 +25,12 @@
 #define CONF_ENDPOINTS_MAX   64
 #define CONF_CONCURRENCY_MAX 256
 #define CONF_CONCURRENCY     16 /* the default, except for a command */
+#define CONF_ATTEMPTS_MAX    1000
 #define CONF_SINKS_MAX       16
 #define CONF_CHANNELS_MAX    8
 #define CONF_PATTERNS_MAX    16
 #define CONF_HEADERS_MAX     16
-#define CONF_KEYS_MAX        112
+#define CONF_KEYS_MAX        120
 #define CONF_ERROR_MAX       1024
 #define CONF_NAME_MAX        40
 #define CONF_PATH_MAX        1024
@@ -164,6 +165,7 @@ struct conf_sink {
      * reveal a token in them. 0 if secrets were not read, or after an error. */
     int route;
     int timeout_ms;
+    int max_attempts;       /* before a delivery is dead-lettered; 0: the dispatcher decides */
     int concurrency;        /* limit on attempts in one process; see conf_sink_takes_turns */
     bool concurrency_given; /* false: concurrency is the default */
     struct conf_rate rate;  /* limit on attempts, across all dispatchers */
@@ -231,6 +233,21 @@ struct conf_alerts {
     int lines[CONF_KEYS_MAX];
 };
 
+/* The kinds of data that purge keeps for different times. */
+enum conf_retained {
+    KEEP_PAYLOADS,
+    KEEP_RECEIPTS,
+    KEEP_DEAD_LETTERS,
+    KEEP_MESSAGES,
+    KEEP_REVIEWS,
+    KEEP_RESPONSES,
+    KEEP_KINDS
+};
+enum {
+    KEEP_FOREVER = -1,
+    KEEP_RECEIPTS_MIN_DAYS = 30, /* as long as Stripe can resend an event */
+};
+
 struct conf {
     /* The users with write access to the dashboard, separated by spaces or commas; NULL: nobody. */
     const char *dashboard_operators;
@@ -249,6 +266,7 @@ struct conf {
     const char *base_url;
     struct conf_spool spool;
     struct conf_alerts alerts;
+    int keep[KEEP_KINDS]; /* see conf_retention */
     bool healthz;
     bool confine;        /* the responder drops its privileges (confine.h) */
     bool prepare;        /* use prepared statements, which some poolers do not support */
@@ -308,6 +326,11 @@ enum status conf_database(const char *written, const struct conf_lookup *lookup,
 enum status conf_provider(const struct preset *preset, struct conf **out,
                           char error[CONF_ERROR_MAX]) MUST_CHECK;
 void conf_free(struct conf *conf);
+/* Returns for how many seconds purge keeps a kind of data, or KEEP_FOREVER. conf NULL: the default.
+ */
+int conf_retention(const struct conf *conf, enum conf_retained kind) MUST_CHECK;
+/* Returns whether a key sets that time. conf may be NULL. */
+bool conf_sets_retention(const struct conf *conf, enum conf_retained kind) MUST_CHECK;
 /* Returns whether the configuration file, or a secret file that was read, has changed. */
 bool conf_changed(const struct conf *conf) MUST_CHECK;
 /* Returns whether every env:NAME that was resolved while loading has the same value for this

@@ -11,7 +11,7 @@
 #include "postgres/queue.h"
 
 struct outbox_policy {
-    int max_attempts;   /* per sink, before dead-lettering */
+    int max_attempts;   /* for a sink without its own: see outbox_max_attempts */
     int lease_seconds;  /* renewed while an attempt runs */
     int batch;          /* most messages per sink in one claim */
     int grace_ms;       /* at shutdown, how long to retry recording a result */
@@ -20,6 +20,10 @@ struct outbox_policy {
     int poll_ms;        /* while attempts are running, the pause between two polls for more work */
 };
 extern const struct outbox_policy outbox_policy_default;
+
+/* Returns after how many attempts a delivery to the sink is dead-lettered. */
+int outbox_max_attempts(const struct outbox_policy *policy,
+                        const struct conf_sink *sink) MUST_CHECK;
 
 /* The arguments must outlive the dispatcher. Returns NULL without memory, or if pool is NULL. */
 struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct conf *conf,

@@ -21,7 +21,6 @@
 #define RECONCILE_REVIEW    "reconcile_incomplete" /* the reason of a shortfall's review */
 #define RECONCILE_DAYS      3 /* the default period; a gap in the receipts extends it */
 #define RECONCILE_TIME_MAX  24
-#define RECONCILE_KEYS_DAYS 30 /* purge keeps keys at least as long as Stripe resends events */
 #define RECONCILE_PROVIDERS "stripe, paddle, paypal, square, gocardless and github"
 
 struct subscriptions;        /* types that the provider sends to the endpoint */

@@ -16,28 +16,28 @@ enum { PAUSE_MAX_MS = 1000, SCAN_MS = 60 * PURGE_STEP_MS };
 /* All that is purged before the receipts, in order. purge.sql describes what a step's statement
  * takes and returns. */
 static const struct purge_step {
-    enum purge_age age;
+    enum conf_retained age;
     enum purge_count count;
     const char *sql;
 } steps[] = {
-    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_forwards_sql},
-    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_letters_sql},
-    {PURGE_MESSAGES, PURGED_MESSAGES, purge_messages_sql},
-    {PURGE_KEYS, PURGED_UNTAKEN, purge_untaken_sql},
-    {PURGE_PAYLOADS, PURGED_OTHER, purge_attempts_sql},
-    {PURGE_REVIEWS, PURGED_REVIEWS, purge_reviews_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, failed_events_settle_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_test_responses_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_responses_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_durations_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_rejections_sql},
-    {PURGE_PAYLOADS, PURGED_OTHER, purge_rejections_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_failures_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_workers_sql},
-    {PURGE_KEYS, PURGED_OTHER, purge_history_sql},
-    {PURGE_KEYS, PURGED_OTHER, purge_index_sql},
-    {PURGE_PAYLOADS, PURGED_OTHER, purge_signatures_sql},
-    {PURGE_PAYLOADS, PURGED_VARIANTS, purge_variants_sql},
+    {KEEP_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_forwards_sql},
+    {KEEP_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_letters_sql},
+    {KEEP_MESSAGES, PURGED_MESSAGES, purge_messages_sql},
+    {KEEP_RECEIPTS, PURGED_UNTAKEN, purge_untaken_sql},
+    {KEEP_PAYLOADS, PURGED_OTHER, purge_attempts_sql},
+    {KEEP_REVIEWS, PURGED_REVIEWS, purge_reviews_sql},
+    {KEEP_RESPONSES, PURGED_OTHER, failed_events_settle_sql},
+    {KEEP_RESPONSES, PURGED_OTHER, purge_test_responses_sql},
+    {KEEP_RESPONSES, PURGED_OTHER, purge_responses_sql},
+    {KEEP_RESPONSES, PURGED_OTHER, purge_durations_sql},
+    {KEEP_RESPONSES, PURGED_OTHER, purge_rejections_sql},
+    {KEEP_PAYLOADS, PURGED_OTHER, purge_rejections_sql},
+    {KEEP_RESPONSES, PURGED_OTHER, purge_failures_sql},
+    {KEEP_RESPONSES, PURGED_OTHER, purge_workers_sql},
+    {KEEP_RECEIPTS, PURGED_OTHER, purge_history_sql},
+    {KEEP_RECEIPTS, PURGED_OTHER, purge_index_sql},
+    {KEEP_PAYLOADS, PURGED_OTHER, purge_signatures_sql},
+    {KEEP_PAYLOADS, PURGED_VARIANTS, purge_variants_sql},
 };
 
 /* Runs one transaction and pauses as long as it took, so that deliveries get the disk too. */
@@ -132,12 +132,12 @@ static enum status find_sinks(struct db *db, const struct conf *conf, struct sin
     return status;
 }
 
-static void bind_step(struct db_params *params, const struct purge *purge, enum purge_age age,
+static void bind_step(struct db_params *params, const struct purge *purge, enum conf_retained age,
                       int64_t from, const struct sinks *sinks)
 {
     BIND(params, purge_step, .seconds = INT(purge->seconds[age]), .after_id = INT(from),
-         .key_seconds = INT(purge->seconds[PURGE_KEYS]),
-         .message_seconds = INT(purge->seconds[PURGE_MESSAGES]),
+         .key_seconds = INT(purge->seconds[KEEP_RECEIPTS]),
+         .message_seconds = INT(purge->seconds[KEEP_MESSAGES]),
          .kinds = TEXT(sinks->kinds.len > 0 ? sinks->kinds.data : NULL),
          .dispatched = BOOL(sinks->dispatched != 0));
 }
@@ -173,7 +173,7 @@ static enum status run_steps(struct db *db, struct purge *purge)
     db_until(db, clock_ms() + SCAN_MS);
     status = find_sinks(db, purge->conf, &sinks);
     for (size_t i = 0; i < ARRAY_LEN(steps) && status == ST_OK; i++) {
-        if (purge->seconds[steps[i].age] != PURGE_NEVER)
+        if (purge->seconds[steps[i].age] != KEEP_FOREVER)
             status = run_step(db, &steps[i], purge, &sinks);
     }
     buf_release(&sinks.kinds);
@@ -186,8 +186,8 @@ static enum status purge_batch(struct db *db, struct purge *purge, int64_t first
     enum status status = run_batch(db,
                                    SQL(purge_receipts, .first_block = INT(first_block),
                                        .end_block = INT(first_block + purge->batch_blocks),
-                                       .payload_seconds = INT(purge->seconds[PURGE_PAYLOADS]),
-                                       .key_seconds = INT(purge->seconds[PURGE_KEYS])),
+                                       .payload_seconds = INT(purge->seconds[KEEP_PAYLOADS]),
+                                       .key_seconds = INT(purge->seconds[KEEP_RECEIPTS])),
                                    &rows);
 
     if (status == ST_OK) {
@@ -210,8 +210,8 @@ static enum status purge_receipts(struct db *db, struct purge *purge)
     db_until(db, clock_ms() + SCAN_MS);
     status = db_transaction(db, &limits,
                             SQL(purge_batches, .blocks = INT(purge->batch_blocks),
-                                .payload_seconds = INT(purge->seconds[PURGE_PAYLOADS]),
-                                .key_seconds = INT(purge->seconds[PURGE_KEYS])),
+                                .payload_seconds = INT(purge->seconds[KEEP_PAYLOADS]),
+                                .key_seconds = INT(purge->seconds[KEEP_RECEIPTS])),
                             &starts);
     found = status == ST_OK ? db_rows_count(starts) : 0;
     purge->batches = found > 0 ? found : 1;
@@ -237,8 +237,8 @@ static enum status count_variants(struct db *db, struct purge *purge, int64_t *d
     struct db_rows *rows;
     enum status status;
 
-    db_int(&params, purge->seconds[PURGE_PAYLOADS]);
-    db_int(&params, purge->seconds[PURGE_KEYS]);
+    db_int(&params, purge->seconds[KEEP_PAYLOADS]);
+    db_int(&params, purge->seconds[KEEP_RECEIPTS]);
     status = sql_query(db, count_variants_sql, &params, &rows);
     if (status == ST_OK) {
         purge->pending_variants = db_number(rows, 0, 0);
@@ -254,7 +254,7 @@ static enum status count_untaken(struct db *db, struct purge *purge)
     struct sinks sinks = {0};
     enum status status = find_sinks(db, purge->conf, &sinks);
 
-    bind_step(&params, purge, PURGE_KEYS, 0, &sinks);
+    bind_step(&params, purge, KEEP_RECEIPTS, 0, &sinks);
     if (status == ST_OK)
         status = sql_count(db, purge_untaken_preview_sql, &params, &purge->counts[PURGED_UNTAKEN]);
     buf_release(&sinks.kinds);
@@ -268,11 +268,11 @@ enum status purge_preview(struct db *db, struct purge *purge)
 
     db_until(db, clock_ms() + SCAN_MS);
     status = sql_query(db,
-                       SQL(purge_preview, .payload_seconds = INT(purge->seconds[PURGE_PAYLOADS]),
-                           .key_seconds = INT(purge->seconds[PURGE_KEYS]),
-                           .dead_letter_seconds = INT(purge->seconds[PURGE_DEAD_LETTERS]),
-                           .message_seconds = INT(purge->seconds[PURGE_MESSAGES]),
-                           .review_seconds = INT(purge->seconds[PURGE_REVIEWS])),
+                       SQL(purge_preview, .payload_seconds = INT(purge->seconds[KEEP_PAYLOADS]),
+                           .key_seconds = INT(purge->seconds[KEEP_RECEIPTS]),
+                           .dead_letter_seconds = INT(purge->seconds[KEEP_DEAD_LETTERS]),
+                           .message_seconds = INT(purge->seconds[KEEP_MESSAGES]),
+                           .review_seconds = INT(purge->seconds[KEEP_REVIEWS])),
                        &rows);
     for (int count = 0; count < PURGED_VARIANTS && status == ST_OK; count++)
         purge->counts[count] = db_number(rows, 0, count);
@@ -289,7 +289,7 @@ static enum status update_index(struct db *db, const struct purge *purge)
     enum status status = search_index_complete(db, purge->index_progress);
 
     return status == ST_OK && !stop_requested()
-               ? search_index_prune(db, purge->seconds[PURGE_PAYLOADS])
+               ? search_index_prune(db, purge->seconds[KEEP_PAYLOADS])
                : status;
 }
 

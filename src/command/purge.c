@@ -4,7 +4,6 @@
 #include "common/stop.h"
 #include "common/text.h"
 #include "index_progress.h"
-#include "reconcile/reconcile.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,19 +15,21 @@ enum {
     LINE_MS = 10000, /* between two lines of progress without a terminal */
 };
 
-enum { BLOCKS = PURGE_AGES, FORCE };
+enum { BLOCKS = KEEP_KINDS, FORCE };
 static const struct cmd_option options[] = {
-    [PURGE_PAYLOADS] = {"payload", "TIME", "retention of processed payloads", CMD_TIME, "30d"},
-    [PURGE_KEYS] = {"keys", "TIME", "retention of processed receipts", CMD_TIME, "400d"},
-    [PURGE_DEAD_LETTERS] = {"resting", "TIME",
-                            "discard and redact older dead letters (default: keep)", CMD_TIME,
-                            .also = "dead", .newer = "dead-lettered"},
-    [PURGE_MESSAGES] = {"outbox", "TIME", "retention of delivered messages (default: keep)",
-                        CMD_TIME},
-    [PURGE_REVIEWS] = {"reviews", "TIME", "retention of resolved reviews (default: keep)",
+    [KEEP_PAYLOADS] = {"payload", "TIME", "retention of payloads (default: keep_payloads, 30d)",
                        CMD_TIME},
-    [PURGE_RESPONSES] = {"answers", "TIME", "retention of response counts", CMD_TIME, "60d",
-                         .newer = "responses"},
+    [KEEP_RECEIPTS] = {"keys", "TIME", "retention of receipts (default: keep_receipts, 400d)",
+                       CMD_TIME},
+    [KEEP_DEAD_LETTERS] = {"resting", "TIME",
+                           "retention of dead letters (default: keep_dead_letters)", CMD_TIME,
+                           .also = "dead", .newer = "dead-lettered"},
+    [KEEP_MESSAGES] = {"outbox", "TIME", "retention of sent messages (default: keep_messages)",
+                       CMD_TIME},
+    [KEEP_REVIEWS] = {"reviews", "TIME", "retention of resolved reviews (default: keep_reviews)",
+                      CMD_TIME},
+    [KEEP_RESPONSES] = {"answers", "TIME", "retention of response counts (default: keep_responses)",
+                        CMD_TIME, .newer = "responses"},
     [BLOCKS] = {"blocks", "N", "table blocks per transaction", CMD_NUMBER, "64", 1, 100000},
     [FORCE] = {"force", NULL, "allow --keys below the 30d redelivery window"},
     {0},
@@ -36,13 +37,64 @@ static const struct cmd_option options[] = {
 
 static enum status purge_check(struct command *c)
 {
-    if (c->number[PURGE_PAYLOADS] > c->number[PURGE_KEYS])
-        return cmd_fail(ST_USAGE, "--keys must be at least --payload");
-    if (c->number[PURGE_KEYS] < RECONCILE_KEYS_DAYS * DAY_MS && c->value[FORCE] == NULL)
+    if (c->value[KEEP_RECEIPTS] != NULL &&
+        c->number[KEEP_RECEIPTS] < KEEP_RECEIPTS_MIN_DAYS * DAY_MS && c->value[FORCE] == NULL)
         return cmd_fail(ST_USAGE,
                         "--keys below %dd: a late redelivery would be processed as a new event; "
                         "use --force to override",
-                        RECONCILE_KEYS_DAYS);
+                        KEEP_RECEIPTS_MIN_DAYS);
+    return ST_OK;
+}
+
+/* With --database, no configuration has been read. Its keys must count all the same, because the
+ * defaults would remove what they keep. Returns NULL if there is no usable file. */
+static struct conf *load_own_conf(const struct command *c)
+{
+    const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
+    char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
+    const char *path = c->config != NULL ? c->config : found;
+    struct conf *conf = NULL;
+
+    conf_find(&lookup, found);
+    if (access(path, F_OK) != 0 || conf_load(path, &lookup, &conf, error) == ST_OK)
+        return conf;
+    (void)cmd_fail(ST_OK, "using the default for each time that no option gives: %s", error);
+    conf_free(conf);
+    return NULL;
+}
+
+/* The health check learns from the audit log how long purge keeps payloads, so a time from a key is
+ * logged like an option. */
+static void log_key(struct actor *actor, enum conf_retained kind, int seconds)
+{
+    struct buf text;
+
+    buf_init(&text, 64);
+    retry_window_text(seconds, &text);
+    if (!buf_failed(&text) && seconds != KEEP_FOREVER)
+        actor_append(actor, options[kind].name, text.data);
+    buf_release(&text);
+}
+
+/* Takes each time from its option, else from its key, else from the key's default. */
+static enum status choose_times(const struct command *c, struct purge *p, struct actor *actor)
+{
+    struct conf *own = c->conf == NULL ? load_own_conf(c) : NULL;
+    const struct conf *conf = c->conf != NULL ? c->conf : own;
+
+    for (enum conf_retained kind = 0; kind < KEEP_KINDS; kind++) {
+        p->seconds[kind] =
+            c->value[kind] != NULL ? c->number[kind] / 1000 : conf_retention(conf, kind);
+        if (c->value[kind] == NULL && conf_sets_retention(conf, kind))
+            log_key(actor, kind, conf_retention(conf, kind));
+    }
+    p->logs_options = c->value[KEEP_PAYLOADS] != NULL || conf_sets_retention(conf, KEEP_PAYLOADS);
+    conf_free(own);
+    if (p->seconds[KEEP_PAYLOADS] > p->seconds[KEEP_RECEIPTS])
+        return cmd_fail(ST_USAGE, "%s must be at least %s",
+                        c->value[KEEP_RECEIPTS] != NULL ? "--keys" : "keep_receipts (or --keys)",
+                        c->value[KEEP_PAYLOADS] != NULL ? "--payload"
+                                                        : "keep_payloads (or --payload)");
     return ST_OK;
 }
 
@@ -76,15 +128,15 @@ static void print_counts(const struct purge *p, const char *would)
 {
     const int64_t *count = p->counts;
 
-    if (p->seconds[PURGE_DEAD_LETTERS] != PURGE_NEVER)
+    if (p->seconds[KEEP_DEAD_LETTERS] != KEEP_FOREVER)
         printf("%" PRId64 " dead-lettered receipts %sdiscarded\n", count[PURGED_DEAD_LETTERS],
                would);
-    if (p->seconds[PURGE_MESSAGES] != PURGE_NEVER)
+    if (p->seconds[KEEP_MESSAGES] != KEEP_FOREVER)
         printf("%" PRId64 " messages %sredacted or deleted\n", count[PURGED_MESSAGES], would);
     if (count[PURGED_UNTAKEN] > 0)
         printf("%" PRId64 " messages without a destination %sredacted or deleted\n",
                count[PURGED_UNTAKEN], would);
-    if (p->seconds[PURGE_REVIEWS] != PURGE_NEVER)
+    if (p->seconds[KEEP_REVIEWS] != KEEP_FOREVER)
         printf("%" PRId64 " reviews %sdeleted\n", count[PURGED_REVIEWS], would);
     if (count[PURGED_VARIANTS] > 0)
         printf("%" PRId64 " variants %sredacted or deleted\n", count[PURGED_VARIANTS], would);
@@ -101,15 +153,14 @@ static enum status purge(struct command *c)
                                 c->site != NULL};
     struct purge p = {.conf = c->conf,
                       .batch_blocks = (int)c->number[BLOCKS],
-                      .logs_options = c->value[PURGE_PAYLOADS] != NULL, /* for doctor */
                       .progress = show_progress,
                       .context = &progress,
                       .index_progress = isatty(STDERR_FILENO) != 0 ? index_progress : NULL};
-    enum status status;
+    struct actor *actor = cmd_actor(c, NULL);
+    enum status status = choose_times(c, &p, actor);
 
-    for (int age = 0; age < PURGE_AGES; age++)
-        p.seconds[age] = options[age].usual != NULL || c->value[age] != NULL ? c->number[age] / 1000
-                                                                             : PURGE_NEVER;
+    if (status != ST_OK)
+        return status;
     if (c->dry_run) {
         status = purge_preview(c->db, &p);
         if (status == ST_OK)
@@ -117,7 +168,7 @@ static enum status purge(struct command *c)
         return status;
     }
     stop_install();
-    status = purge_run(c->db, &p, cmd_actor(c, NULL));
+    status = purge_run(c->db, &p, actor);
     print_counts(&p, "");
     if (status == ST_OK && p.batches_done < p.batches)
         status = cmd_fail(ST_REFUSED, "purge was interrupted: run it again to continue");
@@ -129,7 +180,9 @@ const struct cmd cmd_purge = {
     .summary = "redact or delete data past its retention period",
     .text = "Payloads are redacted first. Receipts are kept longer, so that late redeliveries\n"
             "are still recognized as duplicates. Messages without a destination are deleted\n"
-            "after --keys. Safe under live traffic and to interrupt.",
+            "after --keys. An option wins over its key in the configuration. Without either,\n"
+            "dead letters, sent messages and reviews are kept, and response counts for 60d.\n"
+            "Safe under live traffic and to interrupt.",
     .options = options,
     .needs = CMD_URL | CMD_DB | CMD_DRY,
     .seconds = PURGE_STEP_MS / 1000,

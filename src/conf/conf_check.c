@@ -564,6 +564,7 @@ void conf_check(struct conf_reader *r)
     if (conf->count == 0)
         conf_error(r, 0,
                    "no endpoint: add a section [endpoint NAME] with path, provider and secret");
+    conf_check_retention(r);
     if (r->file != NULL && fstat(fileno(r->file), &st) == 0 && (st.st_mode & S_IROTH) != 0 &&
         (conf->holds_secret || exposes_endpoint_secret(conf, &st)))
         conf_error(

@@ -4,8 +4,8 @@
  * 3. conf_check.c and conf_check_sink.c validate the sections, apply the defaults
  *    (conf_defaults.c) and resolve the secrets (conf_secret.c).
  *
- * The tables of keys are in conf_keys.c, conf_hmac.c, conf_jwt.c, retry.c, conf_sink.c and
- * conf_alerts.c. */
+ * The tables of keys are in conf_keys.c, conf_hmac.c, conf_jwt.c, retry.c, conf_sink.c,
+ * conf_retention.c and conf_alerts.c. */
 #ifndef HOOKONCE_CONF_KEYS_H
 #define HOOKONCE_CONF_KEYS_H
 
@@ -37,14 +37,15 @@ struct conf_target {
 
 /* The syntax of a value, and the C type in which it is stored. */
 enum conf_type {
-    CONF_CUSTOM,  /* parsed and printed by the row's functions set and show */
-    CONF_SWITCH,  /* on or off: a bool */
-    CONF_TIME,    /* 200ms, 5s: an int, of milliseconds; "off" is 0, if min is 0 */
-    CONF_SECONDS, /* 300, 5m: an int, of seconds */
-    CONF_SIZE,    /* 1024, 1K, 1M: a size_t, of bytes */
-    CONF_WORD,    /* one of the row's words: an enum or an int */
-    CONF_TEXT,    /* any string that the row's check accepts: a const char * */
-    CONF_SECRETS  /* literal, env:NAME or file:PATH, up to eight: a struct conf_secrets */
+    CONF_CUSTOM,    /* parsed and printed by the row's functions set and show */
+    CONF_SWITCH,    /* on or off: a bool */
+    CONF_TIME,      /* 200ms, 5s: an int, of milliseconds; "off" is 0, if min is 0 */
+    CONF_SECONDS,   /* 300, 5m: an int, of seconds */
+    CONF_RETENTION, /* 90d: an int, of seconds; "forever" is KEEP_FOREVER, if min is that */
+    CONF_SIZE,      /* 1024, 1K, 1M: a size_t, of bytes */
+    CONF_WORD,      /* one of the row's words: an enum or an int */
+    CONF_TEXT,      /* any string that the row's check accepts: a const char * */
+    CONF_SECRETS    /* literal, env:NAME or file:PATH, up to eight: a struct conf_secrets */
 };
 
 struct conf_word {
@@ -273,6 +274,12 @@ extern const struct conf_key conf_retry_keys[];
 extern const size_t conf_retry_count;
 extern const struct conf_key conf_alert_keys[];
 extern const size_t conf_alert_count;
+extern const struct conf_key conf_retention_keys[KEEP_KINDS];
+
+/* Parses the value of one of conf_retention_keys. */
+bool conf_parse_retention(const struct conf_key *key, const char *value, int *seconds);
+/* Checks these keys against each other. */
+void conf_check_retention(struct conf_reader *r);
 
 /* Returns the n-th key of all tables; NULL after the last. */
 const struct conf_key *conf_key_at(size_t n);

@@ -183,6 +183,22 @@ static void show_concurrency(const struct conf_target *t, struct buf *out)
     buf_format(out, "%d", t->sink->concurrency);
 }
 
+static const char *set_max_attempts(struct conf_target *t, const char *value)
+{
+    long number;
+
+    if (!conf_number(value, 1, CONF_ATTEMPTS_MAX, false, &number))
+        return "must be a number from 1 to 1000";
+    t->sink->max_attempts = (int)number;
+    return NULL;
+}
+
+static void show_max_attempts(const struct conf_target *t, struct buf *out)
+{
+    if (t->sink->max_attempts > 0)
+        buf_format(out, "%d", t->sink->max_attempts);
+}
+
 /* Returns the period of a rate in milliseconds, given the text after its number; 0: invalid. */
 static int rate_period(const char *text)
 {
@@ -338,6 +354,8 @@ const struct conf_key conf_sink_keys[] = {
      .wrong = "must be a duration from 100ms to 1h", .help = "time limit for one attempt"},
     {CONF_SINK, "concurrency", .set = set_concurrency, .show = show_concurrency,
      .help = "attempts in flight per process (16; exec: 1)"},
+    {CONF_SINK, "max_attempts", .set = set_max_attempts, .show = show_max_attempts,
+     .help = "attempts before dead-lettering, from 1 to 1000 (100, or dispatch --max-attempts)"},
     {CONF_SINK, "rate", .set = set_rate, .show = show_rate,
      .help = "limit on attempts across all dispatchers, such as 10/s or 600/min"},
     {CONF_SINK, "idempotency_window", .set = set_window, .show = show_window,

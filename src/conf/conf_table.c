@@ -15,7 +15,7 @@ const struct conf_key *conf_key_at(size_t n)
         {conf_main_keys, conf_main_count},   {conf_retry_keys, conf_retry_count},
         {conf_hmac_keys, conf_hmac_count},   {conf_jwt_keys, conf_jwt_count},
         {conf_sink_keys, conf_sink_count},   {conf_forward_keys, conf_forward_count},
-        {conf_alert_keys, conf_alert_count},
+        {conf_alert_keys, conf_alert_count}, {conf_retention_keys, KEEP_KINDS},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++) {

@@ -323,6 +323,8 @@ const char *conf_set(const struct conf_key *key, struct conf_target *t, const ch
         return parse_time(key, value, at) ? NULL : key->wrong;
     case CONF_SECONDS:
         return parse_seconds(key, value, at) ? NULL : key->wrong;
+    case CONF_RETENTION:
+        return conf_parse_retention(key, value, at) ? NULL : key->wrong;
     case CONF_SIZE:
         return parse_size(key, value, at) ? NULL : key->wrong;
     case CONF_WORD:
@@ -374,6 +376,12 @@ void conf_show(const struct conf_key *key, const struct conf_target *t, struct b
     case CONF_SECONDS:
         if (*(const int *)at > 0)
             buf_format(out, "%d", *(const int *)at);
+        break;
+    case CONF_RETENTION:
+        if (*(const int *)at == KEEP_FOREVER)
+            buf_text(out, "forever");
+        else
+            retry_window_text(*(const int *)at, out);
         break;
     case CONF_SIZE:
         buf_format(out, "%zu", *(const size_t *)at);

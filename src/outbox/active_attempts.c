@@ -385,7 +385,7 @@ static void retire(struct active_attempts *active, int64_t expired)
         if (a->message.probe)
             recovery_note_probe(active->db, a);
         else if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
-            attempt_log(a, active->policy->max_attempts);
+            attempt_log(a, outbox_max_attempts(active->policy, a->sink));
         active->owes_probe |= !a->message.probe && attempt_has_failed(a) &&
                               attempt_backoff(a) > RECOVERY_LONG_BACKOFF;
         sdk_notes_add(active->notes, active->conf, a);

@@ -107,11 +107,13 @@ void attempt_start(struct attempt *a, struct sink_pool *pool)
     a->since = clock_ms();
     a->state = ATTEMPT_ENDED;
     if (a->sink->window > 0 && a->seen_seconds >= a->sink->window) {
+        char age[TEXT_AGE_MAX];
+
+        a->outside_window = true;
         a->result.dead_reason = REVIEW_MAY_BE_THERE;
         snprintf(a->result.error, sizeof(a->result.error),
-                 "first sent %" PRId64 " h ago, outside idempotency_window: a retry could be "
-                 "applied twice",
-                 a->seen_seconds / 3600);
+                 "first sent %s ago, outside idempotency_window: a retry could be applied twice",
+                 text_age(a->seen_seconds, age));
         return;
     }
     FAULT("a message", -1);

@@ -76,6 +76,7 @@ struct attempt {
     char own_error[SINK_ERROR_MAX]; /* if the application itself failed the previous attempt; else
                                        "" */
 
+    bool outside_window;       /* it was not sent, because idempotency_window has passed */
     bool sent;                 /* the sink's pool has run it */
     int64_t since;             /* clock_ms of the claim, then of the start */
     int ms;                    /* how long it ran */

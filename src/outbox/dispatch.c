@@ -37,6 +37,11 @@ const struct outbox_policy outbox_policy_default = {
     .poll_ms = QUEUE_POLL_MS,
 };
 
+int outbox_max_attempts(const struct outbox_policy *policy, const struct conf_sink *sink)
+{
+    return sink->max_attempts > 0 ? sink->max_attempts : policy->max_attempts;
+}
+
 struct dispatcher {
     struct active_attempts active;
     bool warned;    /* the log has asked for privileges */
@@ -290,7 +295,7 @@ static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
 
     db_until(active->db, deadline);
     if (status == ST_OK)
-        status = sink_queue_sweep(active->db, active->policy, dead);
+        status = sink_queue_sweep(active->db, active->policy, active->conf, dead);
     if (status == ST_OK)
         status = admit(active, &placed);
     *again = *dead + placed > 0;

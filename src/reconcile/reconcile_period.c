@@ -76,7 +76,7 @@ static void start_at_first_receipt(struct reconcile *r, int64_t first)
  * deleted would be applied again, so even --since stops here. */
 static void start_at_kept_keys(struct reconcile *r, int64_t kept)
 {
-    int64_t guaranteed = clock_wall() - (int64_t)RECONCILE_KEYS_DAYS * DAY;
+    int64_t guaranteed = clock_wall() - (int64_t)KEEP_RECEIPTS_MIN_DAYS * DAY;
     int64_t start = kept < guaranteed ? kept : guaranteed;
     char time[RECONCILE_TIME_MAX];
 

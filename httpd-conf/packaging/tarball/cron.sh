@@ -1,7 +1,8 @@
 #!/bin/sh
 # The one cron job of a hosting account. Run it as often as the host allows, at least hourly:
-#   sh hookonce/cron [OPTIONS OF hookonce purge]
+#   sh hookonce/cron
 # It completes an upload by FTP, and does all periodic work. It prints only what cron should mail.
+# Any arguments go to hookonce purge, where they win over the keep_* keys of the configuration.
 # An update replaces this file.
 set -u
 umask 077

@@ -38,7 +38,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_ONCE_SHADOWED] = {"once_shadowed", "shadowed", "hookonce_once", REMEDY_DOCTOR, ""},
     [FINDING_PURGE_OVERDUE] =
         {"purge_overdue", "overdue", "purge", REMEDY_DOCTOR,
-         "run hookonce purge daily from cron or hookonce-purge.timer; a longer --payload keeps them",
+         "run hookonce purge daily from cron or hookonce-purge.timer; a longer keep_payloads keeps them",
          .browser_advice = "have the daily purge scheduled, or its retention raised"},
     [FINDING_CHECK_INCOMPLETE] = {"check_incomplete", "unchecked", NULL, REMEDY_DOCTOR,
                                   "connect to the primary, or promote this server"},

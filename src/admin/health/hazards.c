@@ -7,10 +7,7 @@
 
 enum { HAZARD_ADVICE = RULE_COLUMNS, HAZARD_HARMFUL, HAZARD_IS_SETTING };
 
-enum {
-    PURGE_DAYS = 30, /* the default of purge --payload */
-    LATE_DAYS = 3,   /* how late a nightly purge may be */
-};
+enum { LATE_DAYS = 3 }; /* how late a nightly purge may be */
 
 static void classify_hazard(struct health *h, struct finding *f, const struct db_rows *rows,
                             int row)
@@ -62,7 +59,7 @@ static int64_t purge_age(const struct db_rows *purges)
         const char *text = db_value(purges, row, 0);
 
         if (text == NULL || !conf_time(text, &ms))
-            ms = PURGE_DAYS * 86400000L;
+            ms = conf_retention(NULL, KEEP_PAYLOADS) * 1000L;
         longest = ms / 1000 > longest ? ms / 1000 : longest;
     }
     return longest;
@@ -90,7 +87,7 @@ enum status evaluate_purge(struct health *h, struct db *db)
     if (status != ST_OK)
         return status;
     h->purge_seconds = purge_age(purges);
-    overdue += h->purge_seconds > 0 ? h->purge_seconds : PURGE_DAYS * INT64_C(86400);
+    overdue += h->purge_seconds > 0 ? h->purge_seconds : conf_retention(h->conf, KEEP_PAYLOADS);
     return rule_run_parts(h, db, h->readable.purges ? hazards_payloads_sql : hazards_digests_sql,
                           SQL(hazards_unpurged, .overdue_seconds = INT(overdue)),
                           classify_unpurged);

@@ -38,8 +38,8 @@ static const struct cmd_option dispatch_options[] = {
     [BATCH] = {"batch", "N", "messages claimed per batch and sink", CMD_NUMBER, "64", 1,
                CLAIM_BATCH_MAX},
     [LEASE] = {"lease", "TIME", "how long a claimed message is held", CMD_TIME, "250s"},
-    [MAX_ATTEMPTS] = {"max-attempts", "N", "attempts before dead-lettering", CMD_NUMBER, "100", 1,
-                      1000},
+    [MAX_ATTEMPTS] = {"max-attempts", "N", "attempts, for sinks without max_attempts", CMD_NUMBER,
+                      "100", 1, CONF_ATTEMPTS_MAX},
     {0},
 };
 

@@ -56,14 +56,15 @@ static void add_cursor(struct jsonbuild options, const struct sink_cursor *curso
     jsonbuild_bool(options, "caught_up", cursor->caught_up);
 }
 
-static void add_claim(struct jsonbuild root, const struct conf_sink *sink,
-                      const struct sink_claim *claim)
+static void add_claim(struct jsonbuild root, const struct outbox_policy *policy,
+                      const struct conf_sink *sink, const struct sink_claim *claim)
 {
     const struct sink_demand *demand = &claim->demand;
     const struct jsonbuild options = jsonbuild_object(root, sink->name);
     struct jsonbuild tiers;
 
     jsonbuild_number(options, "most", demand->most);
+    jsonbuild_number(options, "max_attempts", outbox_max_attempts(policy, sink));
     if (conf_sink_takes_turns(sink))
         jsonbuild_bool(options, "takes_turns", true);
     tiers = jsonbuild_array(options, "tiers");
@@ -135,8 +136,7 @@ static enum status run_claim(struct db *db, const struct outbox_policy *policy,
         [AWAITED] = {SQL(sink_queue_awaited_turns, .sinks = JSON(sinks),
                          .forwards = JSON(forwards))},
         [CLAIM] = {SQL(sink_queue_claim, .sinks = JSON(sinks), .forwards = JSON(forwards),
-                       .lease_seconds = INT(policy->lease_seconds),
-                       .max_attempts = INT(policy->max_attempts))}};
+                       .lease_seconds = INT(policy->lease_seconds))}};
     struct db_rows *results[STATEMENTS] = {NULL};
     int first = CLAIM;
     enum status status;
@@ -164,7 +164,7 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
 
     for (int i = 0; i < conf->sink_count; i++) {
         if (claims[i].demand.most > 0)
-            add_claim(root, &conf->sinks[i], &claims[i]);
+            add_claim(root, policy, &conf->sinks[i], &claims[i]);
     }
     status = buf_failed(&json) ? ST_NOMEM
                                : run_claim(db, policy, conf, json.data, forwards, claims, rows);

@@ -44,7 +44,7 @@ SELECT of_tenant.*
           AND tier.newest ORDER BY available_at DESC, message_id DESC LIMIT 1)) AS start (after_at, after_id), LATERAL (
        SELECT ctid AS row_version, available_at AS due_at, lease_token AS lost_token
          -- include: claim_due
-         AND (available_at, message_id) > (after_at, start.after_id) AND attempts < $max_attempts
+         AND (available_at, message_id) > (after_at, start.after_id) AND attempts < (wanted.options ->> 'max_attempts')::integer
          AND CASE
              WHEN order_key IS NOT NULL AND
                   -- include: sink_queue_overtaken
@@ -88,7 +88,7 @@ SELECT name FROM wanted
 
 -- name: sink_queue_claim
 -- Leases due deliveries. One whose lease has expired is due again.
---   $sinks     {sink: {most, takes_turns, tiers: [{states, most, newest, served, and the members of its struct sink_cursor}]}}
+--   $sinks     {sink: {most, max_attempts, takes_turns, tiers: [{states, most, newest, served, and the members of its struct sink_cursor}]}}
 --              A tier has the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
 --              served is the tenant that got the tier's last turn, or "".
 --   $forwards  {sink: the endpoint that forwards to it, or ""}

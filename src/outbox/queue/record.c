@@ -29,6 +29,7 @@ static void add_flag(struct jsonbuild out, const char *name, bool value)
 static void add_error(struct jsonbuild out, const struct attempt *a)
 {
     jsonbuild_text(out, "error", attempt_error(a));
+    add_flag(out, "adds_to_error", a->outside_window);
     add_flag(out, "failed_itself", a->result.failed_itself);
     add_flag(out, "unconfirmed", attempt_is_unconfirmed(a));
     if (a->verdict == VERDICT_CONTRADICTORY && !a->sent)
@@ -104,7 +105,7 @@ static void add_attempt(struct jsonbuild root, const struct attempt *a,
     else if (a->state == ATTEMPT_RETURNED)
         add_unfinished(out, a, "returned", 0);
     else
-        add_verdict(out, a, policy->max_attempts);
+        add_verdict(out, a, outbox_max_attempts(policy, a->sink));
 }
 
 /* With only, a batch has just that attempt. Otherwise it has all but those that are slow. */
@@ -232,7 +233,7 @@ static enum status record_alone(struct db *db, const struct outbox_policy *polic
     enum status status = record_batch(db, policy, a, a);
 
     if (status == ST_DB_SQL && a->state != ATTEMPT_RUNNING)
-        status = reject(db, a, policy->max_attempts);
+        status = reject(db, a, outbox_max_attempts(policy, a->sink));
     if (!may_concern_one_result(db, status)) {
         a->record_alone_at = 0;
         return status;

@@ -22,6 +22,8 @@ WITH given AS (
     wait float8, seen boolean,
     -- A later claim returns these as the delivery's past.
     error text, failed_itself boolean, unconfirmed boolean,
+    -- The error only says why the message was not sent again, so the last error stays in front of it.
+    adds_to_error boolean,
     -- For hookonce_attempts, and for the review to open.
     started_ms_ago bigint, duration_ms integer, status integer, url text, reason text, advice text)
 ), ours AS (
@@ -70,7 +72,8 @@ SELECT
                 CASE WHEN outcome = 'running' THEN token END, attempts - (outcome = 'returned')::integer,
                 -- An untried delivery that was never started keeps its place.
                 CASE WHEN outcome = 'returned' AND attempts = 1 THEN least(waiting_since, now()) ELSE now() + make_interval(secs => wait) END,
-                CASE WHEN seen THEN first_sent_at END, coalesce(error, last_error),
+                CASE WHEN seen THEN first_sent_at END,
+                CASE WHEN adds_to_error THEN concat_ws('; ', last_error, error) ELSE coalesce(error, last_error) END,
                 CASE WHEN error IS NULL THEN failed_attempt WHEN failed_itself THEN attempts END,
                 nullif(ARRAY(SELECT at FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at
                              UNION ALL SELECT now() WHERE unconfirmed), '{}'),

@@ -1,11 +1,24 @@
 #include "sweep.h"
 
+#include "common/jsonbuild.h"
 #include "outbox/queue/sweep.sql.h"
 #include "sink_queue.h"
 
-enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy, int *dead)
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,
+                             const struct conf *conf, int *dead)
 {
+    struct buf limits;
+    const struct jsonbuild root = jsonbuild_new_object(&limits);
+    enum status status;
+
     *dead = 0;
-    return sink_queue_count(db, SQL(sink_queue_sweep, .max_attempts = INT(policy->max_attempts)),
-                            dead);
+    for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
+        if (s->wrong == NULL)
+            jsonbuild_number(root, s->name, outbox_max_attempts(policy, s));
+    }
+    status = buf_status(&limits, ST_NOMEM);
+    if (status == ST_OK)
+        status = sink_queue_count(db, SQL(sink_queue_sweep, .limits = JSON(limits.data)), dead);
+    buf_release(&limits);
+    return status;
 }

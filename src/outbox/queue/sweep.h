@@ -5,8 +5,8 @@
 
 #include "outbox/dispatch.h"
 
-/* Dead-letters the deliveries whose process died during their last attempt; *dead counts them. */
+/* Dead-letters the deliveries to conf's sinks that have no attempt left; *dead counts them. */
 enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,
-                             int *dead) MUST_CHECK;
+                             const struct conf *conf, int *dead) MUST_CHECK;
 
 #endif

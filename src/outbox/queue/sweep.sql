@@ -5,10 +5,12 @@
 -- A process that dies during a delivery's last attempt records no result. Dead-letters such deliveries, and those whose
 -- attempts exceed a lowered limit. Returns their number. Also unsettles an aggregate in which an earlier event has
 -- waited for a lease that has now expired.
+--   $limits {sink: its max_attempts}. Other sinks are left alone, because this process does not know their limits.
 WITH exhausted AS MATERIALIZED (
   SELECT of_state.* FROM unnest('{sending,retrying}'::text[]) AS wanted, LATERAL (
     SELECT ctid FROM hookonce_queue
-     WHERE attempts > 0 AND state = wanted AND attempts >= $max_attempts AND available_at <= now()
+     WHERE attempts > 0 AND state = wanted AND attempts >= (SELECT min(value::integer) FROM jsonb_each_text($limits))
+       AND attempts >= ($limits ->> sink)::integer AND available_at <= now()
        AND (SELECT true FROM outbox WHERE id = message_id FOR UPDATE SKIP LOCKED)
      ORDER BY attempts LIMIT 5000 FOR NO KEY UPDATE SKIP LOCKED) AS of_state
 ), dead AS (

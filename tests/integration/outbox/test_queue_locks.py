@@ -17,7 +17,7 @@ def record(leases):
 
 
 def sweep(max_attempts):
-    return statement("sink_queue_sweep", max_attempts=max_attempts)
+    return statement("sink_queue_sweep", limits={"crm": max_attempts})
 
 
 ADMIT = "SELECT hookonce_queue_admit(9)"

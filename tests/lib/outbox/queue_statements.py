@@ -24,4 +24,4 @@ def statement(name, **values):
 
 def claim_values(sink, most):
     tiers = [{"states": states, "most": most, "served": ""} for states in (["pending"], ["sending", "retrying"])]
-    return {"sinks": {sink: {"most": most, "tiers": tiers}}, "forwards": {}, "lease_seconds": 3600, "max_attempts": 100}
+    return {"sinks": {sink: {"most": most, "max_attempts": 100, "tiers": tiers}}, "forwards": {}, "lease_seconds": 3600}

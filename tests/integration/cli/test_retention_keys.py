@@ -1,0 +1,104 @@
+"""purge takes its times from the keep_* keys, unless options give them."""
+import os
+import pathlib
+
+import hook
+from forward_case import STRIPE, Forward, event
+
+
+class RetentionKeys(Forward):
+    def store(self, *ages):
+        """Stores a processed event for each age in days."""
+        for days in ages:
+            self.assertEqual(self.cgi(event("evt_%d" % days)).status, 200)
+            self.db.sql("UPDATE webhook_inbox SET (received_at, processed_at) = (SELECT at, at FROM (SELECT now() - interval '%d days 1 hour') AS t (at))"
+                        " WHERE event_id = 'evt_%d'" % (days, days))
+
+    def left(self):
+        return {int(name[4:]): whole == "t" for name, whole in self.db.sql("SELECT event_id, payload <> '{}' FROM webhook_inbox")}
+
+    def refusal(self, *command):
+        run = self.operator(*command, env=hook.environment())
+        self.assertNotEqual(run.returncode, 0, run)
+        return run.stderr
+
+    def test_keys_then_options(self):
+        self.configure("keep_payloads = 90d\nkeep_receipts = 2 years\n" + STRIPE)
+        self.store(10, 40, 100, 500, 800)
+        self.assertIn("2 payloads would be redacted, 1 receipts would be deleted", self.cli("purge", "--dry-run"))
+        self.cli("purge")
+        self.assertEqual(self.left(), {10: True, 40: True, 100: False, 500: False})
+        self.cli("purge", "--payload", "20d")
+        self.assertEqual(self.left(), {10: True, 40: False, 100: False, 500: False})
+        self.cli("purge", "--keys", "200d")
+        self.assertEqual(self.left(), {10: True, 40: False, 100: False})
+
+    def test_defaults(self):
+        self.configure(STRIPE)
+        self.store(29, 30, 399, 400)
+        self.assertEqual(self.cli("purge"), "2 payloads redacted, 1 receipts deleted\n")
+        self.assertEqual(self.left(), {29: True, 30: False, 399: False})
+        self.assertIn("keep_payloads = 30d\nkeep_receipts = 400d\nkeep_dead_letters = forever\nkeep_messages = forever\n"
+                      "keep_reviews = forever\nkeep_responses = 60d\n", self.cli("config"))
+
+    def test_what_is_otherwise_kept_forever(self):
+        self.app.answer = lambda request: (500, {}, b"")
+        self.forward("max_attempts = 1", top="keep_dead_letters = forever")
+        self.store(20)
+        self.dispatch()
+        self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, published_at, delivered_to)"
+                    " VALUES ('A', 'a', 'made', '{\"n\": 1}', now() - interval '20 days', '{crm}');"
+                    "INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail, resolved_at)"
+                    " VALUES ('stripe', 'billing', 'evt_0', 'parked', '{}', now() - interval '20 days')")
+        self.assertEqual(self.cli("purge"), "0 payloads redacted, 0 receipts deleted\n")
+        self.forward(top="keep_dead_letters = 10d\nkeep_messages = 11d\nkeep_reviews = 12d\nkeep_responses = 13d")
+        self.assertIn("1 dead-lettered receipts discarded\n1 messages redacted or deleted\n1 reviews deleted\n", self.cli("purge"))
+        self.assertEqual(self.db.sql("SELECT command FROM hookonce_actions"), [("purge --resting 10d --outbox 11d --reviews 12d --answers 13d",)])
+
+    def test_another_role_does_not_shorten_them(self):
+        self.configure("keep_payloads = 90d\n" + STRIPE)
+        self.store(40, 100)
+        self.cli("purge", "--database", self.db.url)
+        self.assertEqual(self.left(), {40: True, 100: False})
+
+    def test_database_option_still_needs_no_valid_file(self):
+        self.configure(STRIPE)
+        self.store(40)
+        self.configure("nonsense = 1\n" + STRIPE)
+        run = self.operator("purge", "--database", self.db.url, env=hook.environment())
+        self.assertEqual((run.returncode, self.left()), (0, {40: False}))
+        self.assertIn("using the default for each time that no option gives", run.stderr)
+
+    def test_each_site_has_its_own(self):
+        self.configure("keep_payloads = 90d\n" + STRIPE)
+        self.store(40, 100)
+        site = pathlib.Path(self.dir, "sites", "shop.conf")
+        site.parent.mkdir(0o755)
+        site.write_text(pathlib.Path(self.conf).read_text())
+        os.chmod(site, 0o600)
+        self.configure(STRIPE)
+        self.cli("purge", "--config", str(site.parent))
+        self.assertEqual(self.left(), {40: True, 100: False})
+
+    def test_health_check_follows_the_key(self):
+        self.configure("keep_payloads = 90d\n" + STRIPE)
+        self.store(40)
+        for _ in range(2):
+            self.assertNotIn("purge_overdue", self.operator("status", "--json", env=hook.environment()).stdout)
+            self.cli("purge")
+        self.store(100)
+        self.assertIn("purge_overdue", self.operator("status", "--json", env=hook.environment()).stdout)
+
+    def test_bad_values(self):
+        for line, words in (("keep_payloads = 30", "must be a time"), ("keep_payloads = forever", "must be a time"),
+                            ("keep_reviews = off", "must be forever, or a time"), ("keep_messages = 0d", "must be forever, or a time"),
+                            ("keep_receipts = 29d", "must be a time from 30d"), ("keep_payloads = 401d", "is longer than keep_receipts (400d)")):
+            self.configure(line + "\n" + STRIPE)
+            self.assertIn("%s %s" % (line.split()[0], words), self.refusal("config"))
+
+    def test_option_that_contradicts_a_key(self):
+        self.configure("keep_payloads = 90d\nkeep_receipts = 600d\n" + STRIPE)
+        self.store(100)
+        self.assertIn("--keys must be at least keep_payloads", self.refusal("purge", "--keys", "60d"))
+        self.cli("purge", "--payload", "500d")
+        self.assertEqual(self.left(), {100: True})
