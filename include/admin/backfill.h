@@ -10,6 +10,8 @@ struct backfill {
     const char *period;           /* of received_at, as a tstzrange */
     const char *keys;             /* only these events (selection.h); NULL: all */
     bool skips;                   /* record the forwards as skipped, and send none */
+    /* Called after each batch of backfill_apply, and with 100 when that ends; may be NULL. */
+    void (*progress)(int percent, int64_t elapsed_ms);
 
     /* Results of backfill_select, in events. */
     int64_t missing, existing, purged;

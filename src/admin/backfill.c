@@ -93,15 +93,20 @@ static enum status create_batch(struct db *db, const struct backfill *backfill, 
 
 enum status backfill_apply(struct db *db, struct backfill *backfill, struct actor *actor)
 {
-    for (int row = 1; row < db_rows_count(backfill->batches); row++) {
-        int64_t count = 0;
-        enum status status = create_batch(db, backfill, row, actor, &count);
+    int batches = db_rows_count(backfill->batches) - 1;
+    int64_t began = clock_ms();
+    enum status status = ST_OK;
 
-        if (status != ST_OK)
-            return status;
-        backfill->created += count;
+    for (int row = 1; row <= batches && status == ST_OK; row++) {
+        int64_t count = 0;
+
+        status = create_batch(db, backfill, row, actor, &count);
+        if (status == ST_OK)
+            backfill->created += count;
+        if (backfill->progress != NULL)
+            backfill->progress(status == ST_OK ? row * 100 / batches : 100, clock_ms() - began);
     }
-    return ST_OK;
+    return status;
 }
 
 enum status backfill_record(struct db *db, const struct backfill *backfill)

@@ -29,9 +29,10 @@ WITH stored AS MATERIALIZED (
                      ELSE row_number() OVER (PARTITION BY endpoint, series, event_us
                                              ORDER BY arrived_at DESC, forwarded DESC, event_id DESC) > 1 END AS superseded
     FROM stored
-   WHERE forwarded OR endpoint || ' ' || event_id IN (
+   -- PostgreSQL expects so many rows from hookonce_forward that it would not hash them, but compare each with each event.
+   WHERE forwarded OR endpoint || ' ' || event_id IN (SELECT unnest(ARRAY(
            SELECT endpoint || ' ' || hookonce_forward($provider, endpoint, array_agg(event_id), jsonb_set($rules, '{0,preview}', 'true'))
-             FROM stored WHERE chosen AND NOT forwarded GROUP BY endpoint)
+             FROM stored WHERE chosen AND NOT forwarded GROUP BY endpoint)))
 ), missing AS (
   SELECT endpoint, event_id, row_number() OVER (PARTITION BY endpoint ORDER BY arrived_at, received_at, event_id) - 1 AS n
     FROM matching WHERE NOT forwarded AND NOT superseded

@@ -1,6 +1,6 @@
 #include "admin/search.h"
 #include "cli/print.h"
-#include "index_progress.h"
+#include "progress.h"
 #include "stats/response_counts.h"
 
 static enum status find_check(struct command *c)
@@ -16,7 +16,7 @@ static enum status find_run(struct command *c)
     enum status status;
 
     response_counts_flush(c->conf, c->db);
-    status = search_index_complete(c->db, index_progress);
+    status = search_index_complete(c->db, progress_of_index);
     if (status == ST_OK)
         status = search_receipts(c->db, &filter, search_view.columns, &rows);
     if (status == ST_OK)

@@ -3,6 +3,7 @@
 #include "cli/names.h"
 #include "conf/tenant.h"
 #include "forward_verbs.h"
+#include "progress.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -73,7 +74,8 @@ static enum status forward(struct command *c)
 {
     struct backfill backfill = {.sink = conf_sink(c->conf, c->args[0]),
                                 .period = c->period,
-                                .skips = c->value[SKIP] != NULL};
+                                .skips = c->value[SKIP] != NULL,
+                                .progress = progress_of_backfill};
     enum status status = check_sink(c, backfill.sink);
 
     if (status == ST_OK)

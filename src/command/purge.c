@@ -3,7 +3,7 @@
 #include "common/clock.h"
 #include "common/stop.h"
 #include "common/text.h"
-#include "index_progress.h"
+#include "progress.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -155,7 +155,7 @@ static enum status purge(struct command *c)
                       .batch_blocks = (int)c->number[BLOCKS],
                       .progress = show_progress,
                       .context = &progress,
-                      .index_progress = isatty(STDERR_FILENO) != 0 ? index_progress : NULL};
+                      .index_progress = isatty(STDERR_FILENO) != 0 ? progress_of_index : NULL};
     struct actor *actor = cmd_actor(c, NULL);
     enum status status = choose_times(c, &p, actor);
 
