@@ -1,6 +1,7 @@
 """purge takes its times from the keep_* keys, unless options give them."""
 import os
 import pathlib
+import subprocess
 
 import hook
 from forward_case import STRIPE, Forward, event
@@ -53,7 +54,8 @@ class RetentionKeys(Forward):
         self.assertEqual(self.cli("purge"), "0 payloads redacted, 0 receipts deleted\n")
         self.forward(top="keep_dead_letters = 10d\nkeep_messages = 11d\nkeep_reviews = 12d\nkeep_responses = 13d")
         self.assertIn("1 dead-lettered receipts discarded\n1 messages redacted or deleted\n1 reviews deleted\n", self.cli("purge"))
-        self.assertEqual(self.db.sql("SELECT command FROM hookonce_actions"), [("purge --resting 10d --outbox 11d --reviews 12d --answers 13d",)])
+        self.assertEqual(self.db.sql("SELECT command FROM hookonce_actions WHERE command <> 'migrate'"),
+                         [("purge --resting 10d --outbox 11d --reviews 12d --answers 13d",)])
 
     def test_another_role_does_not_shorten_them(self):
         self.configure("keep_payloads = 90d\n" + STRIPE)
@@ -76,8 +78,7 @@ class RetentionKeys(Forward):
         site.parent.mkdir(0o755)
         site.write_text(pathlib.Path(self.conf).read_text())
         os.chmod(site, 0o600)
-        self.configure(STRIPE)
-        self.cli("purge", "--config", str(site.parent))
+        subprocess.run([hook.OPERATOR, "purge", "--config", site.parent], env=hook.environment(), capture_output=True, check=True)
         self.assertEqual(self.left(), {40: True, 100: False})
 
     def test_health_check_follows_the_key(self):
