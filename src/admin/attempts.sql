@@ -4,14 +4,18 @@
 
 -- name: attempts_none
 (SELECT 0::bigint AS message_id, 0::bigint AS lease_token, now() AS at, 0 AS attempt, 0 AS duration_ms, 0 AS status,
-        '' AS sink, '' AS destination, '' AS error WHERE false)
+        '' AS sink, '' AS destination, '' AS error, now() AS delivered_at, now() AS confirmed_at, false AS marked WHERE false)
 
 -- name: attempts_of_message
 -- A part: a relation of the failed attempts of the message m. omitted counts the attempts that are missing directly
 -- before one, going by their numbers, which start again at 1 after an operator's retry.
 (SELECT *, greatest(attempt - 1 - CASE WHEN previous < attempt THEN previous ELSE 0 END, 0) AS omitted
    FROM (SELECT *, lag(attempt) OVER (PARTITION BY sink ORDER BY lease_token) AS previous
-           FROM :attempts_table AS stored WHERE message_id = m.id) AS numbered)
+           FROM :attempts_table AS stored WHERE message_id = m.id AND delivered_at IS NULL) AS numbered)
+
+-- name: attempts_replayed
+-- A part: a relation of the successful attempts of the message m that a replay has followed. error is the response.
+(SELECT * FROM :attempts_table AS stored WHERE message_id = m.id AND delivered_at IS NOT NULL)
 
 -- name: attempts_json
 -- A part: an aggregate over the attempts a of the messages m, as a JSON array.

@@ -111,13 +111,19 @@ SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE recei
 -- name: events_retry
 -- with: change_confirmed
 -- Requeues the confirmed receipts, and resolves their reviews with a note. An error stays visible until the
--- next attempt ends. Returns the number and the keys of the changed receipts.
+-- next attempt ends, and the history keeps when a replayed receipt was processed. Returns the number and the keys of the changed receipts.
 WITH chosen AS (
   UPDATE webhook_inbox
      SET attempts = 0, available_at = now(), processed_at = NULL, outcome = NULL,
          last_error = CASE WHEN NOT :receipt_filtered THEN last_error END
    WHERE :receipt_confirmed
   RETURNING provider, endpoint, event_id
+), remembered AS (
+  INSERT INTO hookonce_history (provider, endpoint, event_id, at, what)
+  SELECT chosen.*, processed_at, 'processed' FROM chosen, LATERAL (
+         SELECT processed_at FROM webhook_inbox
+          WHERE (provider, endpoint, event_id) = (chosen.provider, chosen.endpoint, chosen.event_id) AND :receipt_state = 'processed'
+         OFFSET 0) AS earlier
 ), resolved AS (
   UPDATE webhook_reviews SET resolved_at = now(), note = $note WHERE :failure_reviews_of_chosen
 )
@@ -149,8 +155,7 @@ SELECT count(*) + $changed FROM resolved
 
 -- name: events_prepare_forwards
 -- Checks the locked forwards $ids again before they are changed, and writes their events' history.
--- $replays: the forwards that were confirmed as replays; only they lose their hookonce_once marks, and have the reviews
--- of their contradictions resolved.
+-- $replays: the forwards that were confirmed as replays; only they have the reviews of their contradictions resolved.
 -- $receipts: the keys of the changed receipts, which have their history entry already.
 -- Returns the forwards that still qualify, and the number of events that are not in $receipts.
 WITH chosen AS (
@@ -159,8 +164,6 @@ WITH chosen AS (
      AND CASE state WHEN 'processed' THEN id IN (SELECT unnest((SELECT $replays::bigint[])))
                     WHEN 'ignored' THEN $takes_skipped
                     ELSE $is_skip OR state IN ('failing', 'resting') AND NOT sending END
-), unmarked AS (
-  DELETE FROM hookonce_applied WHERE message = ANY (ARRAY(SELECT id FROM chosen WHERE state = 'processed'))
 ), resolved AS (
   UPDATE webhook_reviews SET resolved_at = now(), note = 'replayed'
    WHERE provider = 'outbox' AND reason = 'applied_with_error' AND resolved_at IS NULL

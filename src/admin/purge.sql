@@ -187,7 +187,7 @@ SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM (TABLE deleted UNION ALL
 
 -- name: purge_attempts
 -- with: purge_step
--- Deletes failed attempts. Those of an unsent message are kept for $key_seconds, because they explain why it is unsent.
+-- Deletes failed attempts, and the deliveries before a replay. Those of an unsent message are kept for $key_seconds, because they explain why it is unsent.
 -- A trigger deletes the attempts of a message that is blanked or deleted.
 WITH old AS (
   SELECT ctid AS place, message_id FROM hookonce_attempts

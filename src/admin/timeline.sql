@@ -87,6 +87,20 @@ CASE WHEN $for_json OR sink <> split_part(i.endpoint, '/', 1) THEN sink ELSE 'th
                        'message ' || m.event_type || ' to ' || a.sink) AS subject,
          nullif(concat_ws(', ', destination, 'status ' || status, duration_ms || ' ms'), '0 ms') AS detail
     FROM messages AS m, LATERAL :attempts_of_message AS a
+), replayed AS (
+  -- The deliveries before a replay. receiver is null for a handler's message.
+  SELECT a.*, m.event_type, receiver, application
+    FROM messages AS m LEFT JOIN forwards USING (id), LATERAL :attempts_replayed AS a
+), confirmations AS (
+  -- A resend with the same key keeps its mark, which is then shown once.
+  SELECT application, applied_at, EXISTS (SELECT FROM hookonce_applied WHERE message = id) AS marked FROM forwards
+  UNION SELECT application, confirmed_at, marked FROM replayed
+), successes AS (
+  SELECT published_at, :timeline_receiver AS receiver, attempts, response, response_status, response_ms
+    FROM messages WHERE response_ms IS NOT NULL AND last_error IS NULL
+  UNION ALL
+  SELECT delivered_at, receiver, attempt, nullif(error, ''), status, duration_ms
+    FROM replayed WHERE status IS NOT NULL OR duration_ms > 0 OR error <> ''
 ), failures AS (
   -- A series is a run of consecutive attempts with one error, apart from the time that the error says they took.
   SELECT *, count(*) FILTER (WHERE begins) OVER (PARTITION BY message_id, subject ORDER BY position, at, attempt) AS series
@@ -147,9 +161,17 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
         UNION ALL
         SELECT applied_at, 4.9, 'applied',
                application || CASE WHEN NOT $for_json THEN ' confirmed its commit'
-                                   WHEN EXISTS (SELECT FROM hookonce_applied WHERE message = id) THEN ' committed hookonce_once'
+                                   WHEN marked THEN ' committed hookonce_once'
                                    ELSE ' confirmed the key in Hookonce-Applied' END
-          FROM forwards WHERE applied_at IS NOT NULL
+          FROM confirmations WHERE applied_at IS NOT NULL
+        UNION ALL
+        SELECT delivered_at, 5, 'processed',
+               format(CASE WHEN $for_json THEN 'forward to %s delivered' ELSE 'delivered to %s' END, receiver) || ', attempt ' || attempt
+          FROM replayed WHERE receiver IS NOT NULL
+        UNION ALL
+        SELECT delivered_at, 5, 'published',
+               format(CASE WHEN $for_json THEN '%s has %s' ELSE '%s received %s' END, string_agg(sink, ', ' ORDER BY lease_token), event_type)
+          FROM replayed WHERE receiver IS NULL GROUP BY message_id, delivered_at, event_type
         UNION ALL
         SELECT r.created_at, 5.1, 'contradiction',
                format('%s marked the event as applied, but reported a failure or lost its response: review %s is open', application, r.id)
@@ -181,9 +203,9 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
         UNION ALL
         SELECT at, 4.2, 'attempt', format('%s: %s', subject, what), error, detail FROM folded WHERE subject IS NOT NULL
         UNION ALL
-        SELECT published_at, 4.8, 'response', format('forward to %s: attempt %s succeeded', :timeline_receiver, attempts), response,
+        SELECT published_at, 4.8, 'response', format('forward to %s: attempt %s succeeded', receiver, attempts), response,
                concat_ws(', ', 'status ' || response_status, response_ms || ' ms')
-          FROM messages WHERE response_ms IS NOT NULL AND last_error IS NULL AND NOT $for_json) AS steps,
+          FROM successes WHERE NOT $for_json) AS steps,
        to_char(at AT TIME ZONE 'UTC', :iso_time_format) AS utc)
 
 -- name: timeline_subjects

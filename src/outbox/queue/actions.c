@@ -57,9 +57,10 @@ enum status queue_lock(struct db *db, const char *ids)
 enum status queue_retry(struct db *db, const char *ids, const char *sink,
                         const struct queue_resend *resend)
 {
-    static const char *const for_all[] = {queue_retry_sql, queue_resend_sql, NULL};
-    static const char *const for_one[] = {queue_retry_sql, queue_forget_resend_sql,
-                                          queue_resend_to_sink_sql, NULL};
+    static const char *const for_all[] = {queue_retry_sql, queue_keep_deliveries_sql,
+                                          queue_resend_sql, NULL};
+    static const char *const for_one[] = {queue_retry_sql, queue_keep_deliveries_sql,
+                                          queue_forget_resend_sql, queue_resend_to_sink_sql, NULL};
     const struct queue_action_values values = bind_action(ids, sink, resend);
     /* The queue's statistics are stale, and a scan would compare each row with each id. */
     enum status status = db_script(db, "SET LOCAL enable_seqscan = off; SET LOCAL jit = off");

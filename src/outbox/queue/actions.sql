@@ -28,6 +28,23 @@ UPDATE hookonce_queue
        attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL, outage = NULL, early_retries = 0
  WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND ($sink::text IS NULL OR sink = $sink) AND state <> 'withheld'
 
+-- name: queue_keep_deliveries
+-- with: queue_action
+-- Precedes a resend, which overwrites the result in outbox: copies the deliveries of the finished messages into their history.
+-- With $replays, the forwards also lose their hookonce_once marks.
+WITH delivered AS (
+  SELECT *, (SELECT at FROM hookonce_applied WHERE message = id) AS marked_at FROM outbox, unnest(delivered_to) AS receiver
+   WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) AND isfinite(published_at) AND NOT coalesce(redacted, payload = '{}')
+     AND ($sink::text IS NULL OR receiver = $sink)
+), unmarked AS (
+  DELETE FROM hookonce_applied WHERE $replays AND message = ANY (ARRAY(SELECT id FROM delivered))
+)
+INSERT INTO hookonce_attempts (message_id, lease_token, at, attempt, duration_ms, status, sink, error, delivered_at, confirmed_at, marked)
+SELECT id, nextval('outbox_lease_tokens'), published_at - coalesce(ms, 0) * interval '1 millisecond', attempts, coalesce(ms, 0), status,
+       receiver, coalesce(text, ''), published_at, coalesce(marked_at, confirmed_at), marked_at IS NOT NULL
+  -- An attempt that was delivered despite an error is in the history already, with its response.
+  FROM delivered LEFT JOIN LATERAL (SELECT response_ms, response_status, response WHERE last_error IS NULL) AS success (ms, status, text) ON true
+
 -- name: queue_resend
 -- with: queue_action
 -- Starts the messages that are in no queue afresh: they are routed to all of their sinks again. With $replays, a delivered

@@ -94,7 +94,7 @@ SELECT
   DELETE FROM hookonce_attempts WHERE ctid = ANY (ARRAY(
     SELECT old.ctid FROM failure, LATERAL (
       SELECT ctid FROM (SELECT ctid, at FROM hookonce_attempts
-                         WHERE message_id = id AND sink = failure.sink AND lease_token <> token
+                         WHERE message_id = id AND sink = failure.sink AND lease_token <> token AND delivered_at IS NULL
                          ORDER BY at OFFSET 1) AS after_the_first
        ORDER BY at DESC OFFSET 8) AS old))
 ), reviewed AS (

@@ -56,6 +56,14 @@ class EventPage(Case):
         self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.app.requests}), 2)
 
     @hook.long
+    def test_a_replay_keeps_the_earlier_delivery(self):
+        self.forward("evt_1", status=(201, {}, b"order 1"))
+        self.do(yes="1", note="x", **self.buttons("event?id=evt_1")["Replay event"])
+        self.forward(status=(200, {}, b"order 2"))
+        self.assertRegex(self.ask("event?id=evt_1").body.decode(),
+                         r"(?s)order 1.*status 201.*delivered to the application.*by anna.*order 2.*status 200.*delivered to the application")
+
+    @hook.long
     def test_a_replay_runs_the_handler(self):
         self.configure()
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
