@@ -143,12 +143,16 @@ class Tasks(GuideCase):
         self.db.sql("ALTER TABLE contacts RENAME TO missing")
         self.assertAnswer(self.cgi(customer("customer.updated")), 200, "accepted")
         self.shell("hookonce worker --drain --max-attempts 1")
-        self.assertShown("operations", "Retry dead-lettered events")
+        self.assertShown("retries", "Retry dead-lettered events")
         self.assertIn("evt_1", self.shell("hookonce list --state dead-lettered"))
         self.db.sql("ALTER TABLE missing RENAME TO contacts")
-        self.assertEqual(self.follow("operations", "Retry dead-lettered events", 2), "1 requeued\n")
+        self.assertEqual(self.follow("retries", "Retry dead-lettered events", 2), "1 requeued\n")
         self.shell("hookonce worker --drain")
         self.assertEqual((self.db.count("contacts"), self.db.count("webhook_reviews", "resolved_at IS NULL")), (1, 0))
+
+    def test_retry_a_forward_for_longer(self):
+        self.configure("forward = http://127.0.0.1:3000/stripe\n" + guides.blocks("retries", "Retry a forward for longer")[0])
+        self.assertShown("retries", "Retry a forward for longer", 1)
 
     @hook.slow
     def test_pause(self):
@@ -190,6 +194,8 @@ class Tasks(GuideCase):
         self.assertShown("monitoring", "Health check")
         self.assertShown("providers", "Add an endpoint")
         self.assertShown("retention", "Data retention")
+        self.configure(top=guides.blocks("retention", "Change how long data is kept")[0])
+        self.assertShown("retention", "Change how long data is kept", 1)
         self.assertEqual(self.db.count("webhook_inbox", "payload ? 'data'"), 1)
 
     def test_the_readmes_forward(self):
