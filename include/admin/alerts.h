@@ -19,7 +19,7 @@ struct alert_errors {
  * failed, or NULL. health must be initialised, and is released. ST_REFUSED: see errors. ST_NOMEM.
  */
 enum status alerts_run(const struct conf *conf, const char *conf_error, struct health *health,
-                       struct alert_errors *errors) MUST_CHECK;
+                       struct alert_errors *errors);
 /* Does the same in a detached process, at most about once a minute. */
 void alerts_run_detached(const struct conf *conf);
 

@@ -132,9 +132,9 @@ void health_select(struct health *health, const char *endpoint);
  * NULL; load it with CONF_NO_SECRETS, so that every caller gets the same verdict. */
 enum status health_load(struct health *health, struct db *db, const struct conf *conf);
 /* In place of health_load: records why the configuration (ST_CONF) or the database is unusable,
- * with the findings that need no database. */
+ * with the findings that need no database. sqlstate is "" if the failure has none. */
 void health_fail(struct health *health, const struct conf *conf, enum status failure,
-                 const char *error);
+                 const char *sqlstate, const char *error);
 void health_release(struct health *health);
 
 /* Returns whether an endpoint leaves receipts to a worker by its mode, not only after a failure. */

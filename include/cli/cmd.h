@@ -162,6 +162,8 @@ void cmd_period(struct command *c, int64_t since, int64_t until);
 
 /* Prints "hookonce: …" on stderr and returns the status. */
 enum status cmd_fail(enum status status, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Prints a warning or a hint in the same way. It does not count as the report of a failure. */
+void cmd_warn(const char *format, ...) PRINTF_LIKE(1, 2);
 /* Returns whether a failure was reported already. */
 bool cmd_told(void);
 /* Reports the database's error and returns the status. cmd_main does so for a command that returned

@@ -13,14 +13,16 @@ const struct cmd *names_find(const struct cmd *const *commands, size_t count, co
 /* Returns whether typed is one of cmd->also. */
 bool names_is_alias(const struct cmd *cmd, const char *typed);
 
+enum names_kind { NAMES_ENDPOINT, NAMES_FORWARD, NAMES_SINK };
+
 /* Report on stderr that the configuration has no endpoint, forward or sink of that name, and list
- * those that it has. Return the status. */
-enum status names_no_endpoint(enum status status, const struct conf *conf, const char *name);
-enum status names_no_forward(enum status status, const struct conf *conf, const char *name);
-enum status names_no_sink(enum status status, const struct conf *conf, const char *name);
+ * those that it has. names_fail returns the status. */
+enum status names_fail(enum status status, enum names_kind kind, const struct conf *conf,
+                       const char *name);
+void names_warn(enum names_kind kind, const struct conf *conf, const char *name);
 
 /* For a command that goes on, because a removed endpoint may still have events: calls
- * names_no_endpoint if c->conf lacks the endpoint, and returns whether it did. name may be NULL. */
+ * names_warn if c->conf lacks the endpoint, and returns whether it did. name may be NULL. */
 bool names_warn_endpoint(const struct command *c, const char *name);
 
 #endif

@@ -15,6 +15,6 @@ void detach_process(int keep_fd);
 /* Calls work(arg) in a new process with its own session, which is killed after so many seconds and
  * need not be reaped. The process inherits no descriptor but keep_fd (-1: none). Returns whether it
  * was started. */
-bool detach_run(void (*work)(void *), void *arg, int keep_fd, unsigned seconds) MUST_CHECK;
+bool detach_run(void (*work)(void *), void *arg, int keep_fd, unsigned seconds);
 
 #endif

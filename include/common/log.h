@@ -7,6 +7,7 @@
 #define HOOKONCE_LOG_H
 
 #include "common/compiler.h"
+#include <stdbool.h>
 #include <stddef.h>
 #include <syslog.h>
 
@@ -51,5 +52,7 @@ void log_say(const char *format, ...) PRINTF_LIKE(1, 2);
 /* Escapes quotes, backslashes and all but printable ASCII as \xNN. Writes at most room bytes (at
  * least 1), the final NUL included. Returns the number of bytes before the NUL. */
 size_t log_escape(char *to, size_t room, const char *from, size_t len);
+/* Writes a line to stderr, or loses it instead of blocking. Returns whether it was written. */
+bool log_try_stderr(const char *line);
 
 #endif

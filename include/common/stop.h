@@ -18,7 +18,7 @@ void stop_reset_signals(void);
 bool stop_requested(void);
 /* Waits until fd can be read (fd < 0: only for the time). Returns false after a stop or the
  * timeout. timeout_ms < 0: no timeout. */
-bool stop_wait(int fd, int timeout_ms) MUST_CHECK;
+bool stop_wait(int fd, int timeout_ms);
 /* Like stop_wait, for a listening socket on which several processes wait: a connection wakes one of
  * them, and not all. fd must be the same in every call, also in a forked child. */
 bool stop_wait_exclusive(int fd, int timeout_ms) MUST_CHECK;

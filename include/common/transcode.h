@@ -21,8 +21,7 @@ bool transcode_is_ascii(const char *text, size_t len) MUST_CHECK;
 
 /* Appends a text in UTF-8 and returns NULL; or appends it unchanged and returns why, as static
  * text. charset: iconv's name, such as a result of transcode_charset. */
-const char *transcode(const char *charset, const char *text, size_t len,
-                      struct buf *out) MUST_CHECK;
+const char *transcode(const char *charset, const char *text, size_t len, struct buf *out);
 /* Appends a text with U+FFFD for each byte that is not valid UTF-8. */
 void transcode_repair(const char *text, size_t len, struct buf *out);
 

@@ -60,7 +60,6 @@ void web_free(struct web *web);
 
 /* Sends a request. ST_OK: a response arrived, whatever its code. ST_REFUSED: none did, and its
  * error says why. ST_NOMEM. */
-enum status web_call(struct web *web, const struct web_call *call,
-                     struct web_response *response) MUST_CHECK;
+enum status web_call(struct web *web, const struct web_call *call, struct web_response *response);
 
 #endif

@@ -12,7 +12,7 @@
  * transaction, whose progress has been set. */
 enum status pipeline_commit(struct db *db, const struct db_limits *limits,
                             struct receive_item *const *items, int count, bool shares_commit,
-                            int *committed) MUST_CHECK;
+                            int *committed);
 
 /* A receipt's key, and the event's index among the caller's events. */
 struct event_key {

@@ -67,7 +67,7 @@ struct db_limits {
 
 /* Returns whether a connection string can be read (db_string.h); if not, why says the reason, and
  * nothing of a password. Loads libpq; returns true when libpq is missing. */
-bool db_readable(const char *conninfo, char why[DB_WHY_MAX]) MUST_CHECK;
+bool db_readable(const char *conninfo, char why[DB_WHY_MAX]);
 
 /* Returns whether a connection string has a part that is accepted, but is probably a mistake; if
  * so, warning says which. Does not load libpq. */
@@ -173,7 +173,7 @@ enum status db_transactions(struct db *db, const struct db_limits *limits,
 enum status db_begin(struct db *db, const struct db_limits *limits) MUST_CHECK;
 enum status db_commit(struct db *db) MUST_CHECK;
 
-/* Rolls back an open transaction, or closes the session when ROLLBACK fails. db_error stays. */
+/* Rolls back an open transaction, or closes the session when ROLLBACK fails. The failure stays. */
 void db_roll_back(struct db *db);
 /* Commits after ST_OK, else rolls back. Returns the status of the whole transaction. */
 enum status db_end(struct db *db, enum status status) MUST_CHECK;
@@ -191,8 +191,6 @@ enum status db_script(struct db *db, const char *sql) MUST_CHECK;
 
 /* Returns why the last connection could not use a file that its settings name; NULL if it could. */
 const char *db_file_problem(const struct db *db);
-/* In db_error: the connection failed for its host name, its certificates or a file. */
-#define DB_SQLSTATE_SETTINGS "08001"
 
 /* Returns whether the last db_ready ended with ST_DB_DENIED: hosts ban clients that keep trying. */
 bool db_denied(const struct db *db);
@@ -204,25 +202,38 @@ bool db_server_is_silent(const struct db *db);
 /* Counts the statements that have succeeded. Unlike a connection, one shows that the server runs.
  */
 uint64_t db_statements_completed(const struct db *db);
-/* Returns whether an error of db_error has the SQLSTATE of a full disk, whose status is ST_DB_DOWN.
- */
-bool db_disk_full(const char *error) MUST_CHECK;
-#define DB_DISK_FULL        "the database's disk is full"
-#define DB_DISK_FULL_ADVICE "enlarge the database's disk or free space on it; purge cannot do that"
-
-/* Returns whether the last failure was a wait for a lock beyond lock_ms. */
-bool db_lock_timed_out(const struct db *db) MUST_CHECK;
 
 /* Returns whether the connection string names a search_path. */
 bool db_names_path(const struct db *db);
 
-/* Returns the last failure as "SQLSTATE message", without payload; "" when there was none. */
+/* The session's last failure. The texts are "" when there was none. */
+struct db_failure {
+    char sqlstate[6];           /* "" if the server gave none */
+    char message[DB_ERROR_MAX]; /* one line, without payload */
+    char record[DB_ERROR_MAX];  /* as the request log and the tables keep it: the SQLSTATE or five
+                                 * dashes, a space, the message */
+    char detail[DB_ERROR_MAX];  /* the server's DETAIL, which may have several lines. A handler can
+                                 * put anything there, so it is not for the log. */
+};
+const struct db_failure *db_failure(const struct db *db);
+/* Describes the last failure for any message: its SQLSTATE, if it has one, and its text. */
 const char *db_error(const struct db *db);
-/* The same for a reader: without the dashes that stand for a missing SQLSTATE in the log. */
-const char *db_error_text(const struct db *db);
-/* Returns the DETAIL of the last statement that the server failed, which may have several lines; or
- * "". A handler can put anything there, so it is not for the log. */
-const char *db_error_detail(const struct db *db);
+/* Returns whether the last failure has a SQLSTATE, or is of a class such as "22". */
+bool db_failed_with(const struct db *db, const char *sqlstate) MUST_CHECK;
+
+#define SQLSTATE_SETTINGS     "08001" /* the host name, certificates or a file of the connection */
+#define SQLSTATE_NO_PRIVILEGE "42501"
+#define SQLSTATE_NO_TABLE     "42P01"
+#define SQLSTATE_DISK_FULL    "53100" /* its status is ST_DB_DOWN */
+#define SQLSTATE_LOCK_TIMEOUT "55P03" /* a wait beyond lock_ms */
+
+/* Returns whether a stored record of a failure has SQLSTATE_DISK_FULL. */
+bool db_disk_full(const char *record) MUST_CHECK;
+#define DB_DISK_FULL        "the database's disk is full"
+#define DB_DISK_FULL_ADVICE "enlarge the database's disk or free space on it; purge cannot do that"
+
+/* Columns are read by name: by an enum beside the statement, or by this if it has only one. */
+enum { DB_ONLY_COLUMN };
 
 int db_rows_count(const struct db_rows *rows);
 /* Returns a value, which lives as long as the rows; NULL for SQL's NULL. */

@@ -67,11 +67,11 @@ bool spool_outside(struct spool *s, const char *document_root) MUST_CHECK;
 /* Checks the remembered result, for programs that know no document root. */
 bool spool_was_outside(struct spool *s) MUST_CHECK;
 /* Takes an exclusive flock within wait_ms; closing fd releases it. */
-bool spool_lock(int fd, int wait_ms) MUST_CHECK;
+bool spool_lock(int fd, int wait_ms);
 
 /* Calls visit for each entry of a subdirectory, in no order. */
 bool spool_scan(struct spool *s, enum spool_dir dir,
-                void (*visit)(void *self, const struct spool_entry *entry), void *self) MUST_CHECK;
+                void (*visit)(void *self, const struct spool_entry *entry), void *self);
 bool spool_measure(struct spool *s, struct spool_usage *usage) MUST_CHECK;
 
 void spool_mark(const struct spool *s, const char *marker);
@@ -92,6 +92,6 @@ bool spool_write(struct spool *s, int64_t arrived_us, const struct buf *content)
 enum status spool_read(struct spool *s, const struct spool_entry *entry,
                        struct buf *content) MUST_CHECK;
 bool spool_move(struct spool *s, const struct spool_entry *entry, enum spool_dir to) MUST_CHECK;
-bool spool_remove(struct spool *s, const struct spool_entry *entry) MUST_CHECK;
+bool spool_remove(struct spool *s, const struct spool_entry *entry);
 
 #endif

@@ -64,7 +64,8 @@ static bool accepts_origin(const struct conf *conf, const struct db_rows *rows, 
     if (endpoint == NULL || endpoint->wrong != NULL)
         return !db_true(rows, row, FILTERED);
     thin = json_tokener_parse(db_value(rows, row, CONTEXT));
-    (void)!field_text(thin, "context", EVENT_NAME_MAX, &event.context);
+    if (field_text(thin, "context", EVENT_NAME_MAX, &event.context) != FIELD_OK)
+        event.context = NULL;
     accepted = event_filter(endpoint, &event) == NULL;
     json_object_put(thin);
     return accepted;

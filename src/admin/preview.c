@@ -95,7 +95,7 @@ static enum status preview_handler(struct db *db, int timeout_ms, const struct d
     } else if (status == ST_DB_SQL || status == ST_DB_SCHEMA || status == ST_DB_TIMEOUT) {
         preview->handler = PREVIEW_FAILED;
         snprintf(preview->error, sizeof(preview->error), "%s",
-                 db_error(db)[0] != '\0' ? db_error(db) : status_text(status));
+                 db_failure(db)->record[0] != '\0' ? db_failure(db)->record : status_text(status));
         status = ST_OK;
     }
     db_rows_free(counts);

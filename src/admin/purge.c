@@ -57,7 +57,7 @@ static enum status run_batch(struct db *db, const char *sql, const struct db_par
     status = db_transaction(db, &limits, text, params, rows);
     took = clock_ms() - began;
     if (status == ST_OK)
-        (void)!stop_wait(-1, took > PAUSE_MAX_MS ? PAUSE_MAX_MS : (int)took);
+        stop_wait(-1, took > PAUSE_MAX_MS ? PAUSE_MAX_MS : (int)took);
     return status;
 }
 

@@ -70,7 +70,7 @@ enum status cmd_execute(struct command *c)
     if (is_unreported(c, status))
         (void)cmd_db_fail(c->db, status);
     if (c->actor.unlogged)
-        (void)cmd_fail(ST_OK, "could not write the audit log: run db/roles.sql again");
+        cmd_warn("could not write the audit log: run db/roles.sql again");
     db_free(c->db);
     conf_free(c->conf);
     return status;
@@ -113,11 +113,11 @@ enum status cmd_conf(const char *path, enum conf_need need, struct conf **out)
     if (status != ST_OK)
         (void)cmd_fail(status, "%s", error);
     if (status == ST_CONF && geteuid() != 0 && access(path, F_OK) == 0 && access(path, R_OK) != 0)
-        (void)cmd_fail(ST_OK, "or run the command with sudo");
+        cmd_warn("or run the command with sudo");
     if (*out == NULL)
         return status;
     for (int n = 0; (wrong = conf_section_error(*out, n)) != NULL; n++)
-        (void)cmd_fail(ST_OK, "%s", wrong);
+        cmd_warn("%s", wrong);
     if (status == ST_OK && (*out)->log != NULL)
         log_open((*out)->log);
     if (status != ST_OK) {
@@ -159,23 +159,24 @@ enum status cmd_elsewhere(struct db *db, enum status status, const char *more)
 static struct db_rows *find_other_inbox(struct db *db)
 {
     bool required = db_require_schema(db, false);
-    struct db_rows *rows = NULL;
+    struct db_rows *rows;
 
     db_roll_back(db);
-    (void)!schema_find_elsewhere(db, &rows);
+    if (schema_find_elsewhere(db, &rows) != ST_OK)
+        rows = NULL;
     db_require_schema(db, required);
     return rows;
 }
 
 enum status cmd_db_fail(struct db *db, enum status status)
 {
-    char error[DB_ERROR_MAX];
+    char error[DB_ERROR_MAX]; /* a copy, because find_other_inbox may fail too */
     struct db_rows *rows;
 
-    snprintf(error, sizeof(error), "%s", db_error_text(db));
+    snprintf(error, sizeof(error), "%s", db_error(db));
     if (status == ST_DB_DENIED && db_denied_root(db))
         as_user_again();
-    if (strncmp(error, "42501 ", 6) == 0)
+    if (db_failed_with(db, SQLSTATE_NO_PRIVILEGE))
         return cmd_fail(
             status,
             ADVICE(
@@ -183,12 +184,12 @@ enum status cmd_db_fail(struct db *db, enum status status)
                 "such as the tables' owner, or see db/roles.sql: %s",
                 "insufficient privileges: connect as another role, such as the tables' owner, or see db/roles.sql: %s"),
             error);
-    if (db_disk_full(error))
+    if (db_failed_with(db, SQLSTATE_DISK_FULL))
         return cmd_fail(status, DB_DISK_FULL " (%s): " DB_DISK_FULL_ADVICE, error);
-    if (strncmp(error, "22021 ", 6) == 0)
+    if (db_failed_with(db, "22021"))
         return cmd_fail(status, "a value is not valid UTF-8: check the input's encoding: %s",
                         error);
-    if (strncmp(error, "42P01 ", 6) == 0 && (rows = find_other_inbox(db)) != NULL)
+    if (db_failed_with(db, SQLSTATE_NO_TABLE) && (rows = find_other_inbox(db)) != NULL)
         return report_elsewhere(db, rows, status, "");
     if (status == ST_DB_SCHEMA_OLD) /* the session's error only repeats this */
         return cmd_fail(status, "%s: version %d or later is required", status_text(status),
@@ -207,7 +208,7 @@ enum status cmd_db(const struct conf *conf, const char *url, int seconds, struct
     status = db_ready(*out);
     if (status == ST_OK)
         return ST_OK;
-    if (url == NULL && strncmp(db_error(*out), DB_SQLSTATE_SETTINGS " ", 6) == 0)
+    if (url == NULL && db_failed_with(*out, SQLSTATE_SETTINGS))
         as_user_again(); /* the connection's files may be in that user's home directory */
     (void)cmd_db_fail(*out, status);
     db_free(*out);
@@ -237,7 +238,7 @@ bool cmd_reads_yes(FILE *terminal)
 void cmd_notes(const struct description *d)
 {
     for (int i = 0; i < d->count && audience_get() == AUDIENCE_TERMINAL; i++)
-        (void)cmd_fail(ST_OK, "%s", d->notes[i].text);
+        cmd_warn("%s", d->notes[i].text);
 }
 
 /* states: those of the things that are counted, or "". */

@@ -16,7 +16,7 @@ static void record_config_error(const char *path, struct health *health)
 
     conf_find(&lookup, found);
     status = conf_load(path != NULL ? path : found, &lookup, &conf, error);
-    health_fail(health, NULL, ST_CONF, status != ST_OK ? error : status_text(ST_CONF));
+    health_fail(health, NULL, ST_CONF, "", status != ST_OK ? error : status_text(ST_CONF));
     conf_free(conf);
 }
 
@@ -26,7 +26,7 @@ static void load_from_database(struct command *c, struct health *health, int sec
 
     c->db = conf_session(c->conf, c->url);
     if (c->db == NULL) {
-        health_fail(health, c->conf, cmd_fail(ST_NOMEM, "out of memory"), "");
+        health_fail(health, c->conf, cmd_fail(ST_NOMEM, "out of memory"), "", "");
         return;
     }
     db_until(c->db, clock_ms() + (int64_t)seconds * 1000);
@@ -36,7 +36,7 @@ static void load_from_database(struct command *c, struct health *health, int sec
     if (status == ST_OK)
         status = health_load(health, c->db, c->conf);
     else
-        health_fail(health, c->conf, status, db_error(c->db));
+        health_fail(health, c->conf, status, db_failure(c->db)->sqlstate, db_error(c->db));
     if (status != ST_OK)
         (void)cmd_db_fail(c->db, status);
 }

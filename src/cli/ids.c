@@ -330,9 +330,9 @@ static enum status add_list(struct db *db, enum ids_kind kind, const struct id_l
     if (list->ambiguous.len > 0)
         status = known_ids_count(db, kind, list->ambiguous.data, &known);
     if (list->ambiguous.len > 0 && known == 0 && strpbrk(list->ambiguous.data, "|;,") != NULL)
-        (void)cmd_fail(ST_OK, "the list has no column %s: reading the first one", list->titles[0]);
+        cmd_warn("the list has no column %s: reading the first one", list->titles[0]);
     if (list->ids.len == 0)
-        (void)cmd_fail(ST_OK, "standard input has no ids");
+        cmd_warn("standard input has no ids");
     chosen = known > 0 ? &list->whole_lines : &list->ids;
     if (chosen->len > 0)
         id_list_add(ids, chosen->data, chosen->len);

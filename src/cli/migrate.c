@@ -90,9 +90,9 @@ static enum status report_collisions(struct db *db, enum status status, const ch
 static enum status report_with_detail(struct db *db, enum status status, const char *error)
 {
     char detail[DB_ERROR_MAX];
-    bool dependents = strncmp(error, "2BP01 ", 6) == 0 || strncmp(error, "0A000 ", 6) == 0;
+    bool dependents = db_failed_with(db, "2BP01") || db_failed_with(db, "0A000");
 
-    text_clean(detail, sizeof(detail), db_error_detail(db), sizeof(detail), 1);
+    text_clean(detail, sizeof(detail), db_failure(db)->detail, sizeof(detail), 1);
     return cmd_fail(status, "%s: %s\n%s%s", status_text(status), error, detail,
                     dependents
                         ? "\nDrop the dependent objects, run migrate again, and then recreate them"
@@ -106,12 +106,12 @@ static enum status explain_failure(struct db *db, enum status status)
     char error[DB_ERROR_MAX];
     struct db_rows *rows;
 
-    snprintf(error, sizeof(error), "%s", db_error_text(db));
-    if (strncmp(error, "42P07 ", 6) == 0 || strncmp(error, "42723 ", 6) == 0)
+    snprintf(error, sizeof(error), "%s", db_error(db));
+    if (db_failed_with(db, "42P07") || db_failed_with(db, "42723"))
         return report_collisions(db, status, error);
-    if (status == ST_DB_SQL && db_error_detail(db)[0] != '\0')
+    if (status == ST_DB_SQL && db_failure(db)->detail[0] != '\0')
         return report_with_detail(db, status, error);
-    if (strncmp(error, "42501 ", 6) != 0 || schema_explain_denial(db, &rows) != ST_OK)
+    if (!db_failed_with(db, SQLSTATE_NO_PRIVILEGE) || schema_explain_denial(db, &rows) != ST_OK)
         return cmd_fail(status, "%s: %s", status_text(status), error);
     status = cmd_fail(status, "%s%s: %s", db_value(rows, 0, 0),
                       db_true(rows, 0, 1) ? ADVICE(" (--database)", "") : "", error);
@@ -132,7 +132,7 @@ static enum status build_index(struct db *db)
         status = db_script(db, step);
         if (status != ST_OK)
             cmd_fail(status, "%s\nThe schema is usable, but listing is slow until this has run: %s",
-                     db_error_text(db), step);
+                     db_error(db), step);
         db_rows_free(rows);
         if (status == ST_OK)
             status = schema_next_index(db, &rows);

@@ -110,45 +110,44 @@ static void list_sinks(const struct conf *conf, bool only_forwards, struct buf *
     }
 }
 
-/* Releases the list. */
-static enum status report_unknown(enum status status, const char *kind, const char *name,
-                                  const char *caption, struct buf *list)
+/* A forward usually has its endpoint's name, so without forwards the endpoints are listed. */
+static const char *describe_unknown(enum names_kind kind, const struct conf *conf, const char *name,
+                                    struct buf *text)
 {
-    (void)cmd_fail(status, "the configuration has no %s %s; %s: %s", kind, name, caption,
-                   list->len > 0 ? list->data : "none");
-    buf_release(list);
+    static const char *const nouns[] = {
+        [NAMES_ENDPOINT] = "endpoint", [NAMES_FORWARD] = "forward", [NAMES_SINK] = "sink"};
+    struct buf list;
+
+    buf_init(&list, LIST_MAX);
+    buf_init(text, SIZE_MAX - 1);
+    buf_format(text, "the configuration has no %s %s; its %ss: ", nouns[kind], name, nouns[kind]);
+    if (kind != NAMES_ENDPOINT)
+        list_sinks(conf, kind == NAMES_FORWARD, &list);
+    if (kind == NAMES_FORWARD && list.len == 0)
+        buf_text(text, "none; its endpoints: ");
+    if (kind != NAMES_SINK && list.len == 0)
+        list_endpoints(conf, &list);
+    buf_text(text, list.len > 0 ? list.data : "none");
+    buf_release(&list);
+    return buf_failed(text) ? "out of memory" : text->data;
+}
+
+enum status names_fail(enum status status, enum names_kind kind, const struct conf *conf,
+                       const char *name)
+{
+    struct buf text;
+
+    cmd_fail(status, "%s", describe_unknown(kind, conf, name, &text));
+    buf_release(&text);
     return status;
 }
 
-enum status names_no_endpoint(enum status status, const struct conf *conf, const char *name)
+void names_warn(enum names_kind kind, const struct conf *conf, const char *name)
 {
-    struct buf list;
+    struct buf text;
 
-    buf_init(&list, LIST_MAX);
-    list_endpoints(conf, &list);
-    return report_unknown(status, "endpoint", name, "its endpoints", &list);
-}
-
-/* A forward usually has its endpoint's name, so without forwards the endpoints are listed. */
-enum status names_no_forward(enum status status, const struct conf *conf, const char *name)
-{
-    struct buf list;
-
-    buf_init(&list, LIST_MAX);
-    list_sinks(conf, true, &list);
-    if (list.len > 0)
-        return report_unknown(status, "forward", name, "its forwards", &list);
-    list_endpoints(conf, &list);
-    return report_unknown(status, "forward", name, "its forwards: none; its endpoints", &list);
-}
-
-enum status names_no_sink(enum status status, const struct conf *conf, const char *name)
-{
-    struct buf list;
-
-    buf_init(&list, LIST_MAX);
-    list_sinks(conf, false, &list);
-    return report_unknown(status, "sink", name, "its sinks", &list);
+    cmd_warn("%s", describe_unknown(kind, conf, name, &text));
+    buf_release(&text);
 }
 
 /* In a directory of sites, most sites lack any one endpoint. The dashboard offers only endpoints
@@ -158,6 +157,6 @@ bool names_warn_endpoint(const struct command *c, const char *name)
     if (name == NULL || c->site != NULL || audience_get() != AUDIENCE_TERMINAL ||
         !conf_endpoint_removed(c->conf, name))
         return false;
-    (void)names_no_endpoint(ST_OK, c->conf, name);
+    names_warn(NAMES_ENDPOINT, c->conf, name);
     return true;
 }

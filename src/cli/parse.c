@@ -53,7 +53,7 @@ void cmd_ignored(const struct command *c, const char *names, const char *when)
     cmd_options(c->cmd, options);
     for (int i = 0; i < CMD_ALL; i++) {
         if (c->value[i] != NULL && text_has_word(names, options[i]->name))
-            (void)cmd_fail(ST_OK, "--%s is ignored %s", options[i]->name, when);
+            cmd_warn("--%s is ignored %s", options[i]->name, when);
     }
 }
 
@@ -303,8 +303,7 @@ static enum status set_value(struct line *line, int place, const char *value)
     if (o->repeatable)
         line->repeated.of[line->repeated.count++] = value;
     else if (line->values[place] != NULL && strcmp(line->values[place], value) != 0)
-        (void)cmd_fail(ST_OK, "--%s is given more than once: only the last value is used",
-                       cmd_option_name(o));
+        cmd_warn("--%s is given more than once: only the last value is used", cmd_option_name(o));
     line->values[place] = value;
     return ST_OK;
 }
@@ -354,7 +353,7 @@ static enum status assign_values(const struct line *line, struct command *c)
         if (place < 0 && c->cmd->subcommands == NULL && strcmp(name, "dry-run") == 0)
             return cmd_fail(ST_USAGE, "%s has no --dry-run: nothing was changed", c->cmd->name);
         if (place < 0) {
-            (void)cmd_fail(ST_OK, "--%s is ignored by hookonce %s", name, c->cmd->name);
+            cmd_warn("--%s is ignored by hookonce %s", name, c->cmd->name);
             continue;
         }
         c->value[place] = line->values[i];

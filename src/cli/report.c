@@ -7,18 +7,32 @@
 
 static bool told;
 
+PRINTF_LIKE(2, 0) static void report(int level, const char *format, va_list args)
+{
+    fflush(stdout);
+    fprintf(stderr, "%shookonce: ", log_mark(level));
+    vfprintf(stderr, format, args);
+    fputc('\n', stderr);
+}
+
 enum status cmd_fail(enum status status, const char *format, ...)
 {
     va_list args;
 
-    told = told || status != ST_OK;
-    fflush(stdout);
-    fprintf(stderr, "%shookonce: ", log_mark(status == ST_OK ? LOG_WARNING : LOG_ERR));
+    told = true;
     va_start(args, format);
-    vfprintf(stderr, format, args);
+    report(LOG_ERR, format, args);
     va_end(args);
-    fputc('\n', stderr);
     return status;
+}
+
+void cmd_warn(const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    report(LOG_WARNING, format, args);
+    va_end(args);
 }
 
 bool cmd_told(void)

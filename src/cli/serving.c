@@ -148,8 +148,8 @@ static void name_serve(const char *remark, const char *whose, const struct servi
 
     buf_init(&path, 5 * (size_t)CONF_PATH_MAX);
     text_shell_word(&path, serving->conf);
-    (void)cmd_fail(ST_OK, "%sserve is running for %s at %s; to use it, add --config %s", remark,
-                   whose, serving->url, buf_failed(&path) ? serving->conf : path.data);
+    cmd_warn("%sserve is running for %s at %s; to use it, add --config %s", remark, whose,
+             serving->url, buf_failed(&path) ? serving->conf : path.data);
     buf_release(&path);
 }
 
@@ -205,8 +205,7 @@ static enum status adopt_beside_url(const char *url, enum serving_need need)
     const bool found = find_meant(&serving, &in_project);
 
     if (found && need != SERVING_MIGRATE && lacks_inbox(url)) {
-        (void)cmd_fail(ST_OK, "DATABASE_URL has no inbox, so this command uses the serve at %s",
-                       serving.url);
+        cmd_warn("DATABASE_URL has no inbox, so this command uses the serve at %s", serving.url);
         serving_export(&serving);
     } else if (found) {
         name_serve("this command uses DATABASE_URL, but ", "this project", &serving);

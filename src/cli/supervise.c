@@ -105,7 +105,7 @@ enum status supervise(const struct supervisor *s)
             signalled = true;
             clock_jitter(20, 50, INT64_MAX);
         } else {
-            (void)!stop_wait(-1, POLL_MS);
+            stop_wait(-1, POLL_MS);
         }
         reap(s, children, &worst);
     }

@@ -43,10 +43,10 @@ static enum status require_alerts(struct command *c)
 static void print_errors(const struct conf_alerts *conf, const struct alert_errors *errors)
 {
     if (errors->state[0] != '\0')
-        (void)cmd_fail(ST_OK, "%s", errors->state);
+        cmd_warn("%s", errors->state);
     for (int i = 0; i < conf->count; i++) {
         if (errors->channels[i][0] != '\0')
-            (void)cmd_fail(ST_OK, "%s failed: %s", conf->channels[i].name, errors->channels[i]);
+            cmd_warn("%s failed: %s", conf->channels[i].name, errors->channels[i]);
     }
 }
 

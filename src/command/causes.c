@@ -24,7 +24,7 @@ static enum status print_causes(struct command *c, const struct health *health)
     struct buf out;
 
     if (unknown)
-        (void)names_no_endpoint(ST_OK, c->conf, subject);
+        names_warn(NAMES_ENDPOINT, c->conf, subject);
     if (!c->json) {
         if (health_report_findings(health, subject) == 0 && !unknown)
             puts("no problems found");

@@ -27,7 +27,7 @@ static enum status confirm_and_apply(struct command *c, const struct events_chan
         return status;
     printf("%" PRId64 " %s\n", changed, words->done);
     if (changed < count)
-        (void)cmd_fail(ST_OK, "%" PRId64 " not updated: changed concurrently", count - changed);
+        cmd_warn("%" PRId64 " not updated: changed concurrently", count - changed);
     return ST_OK;
 }
 

@@ -33,14 +33,14 @@ static void warn_of_credentials(const struct conf *conf)
         const struct conf_endpoint *e = &conf->endpoints[i];
 
         if (e->api_key != NULL && !reconcile_configured(e, error))
-            (void)cmd_fail(ST_OK, "warning: endpoint %s cannot be reconciled: %s", e->name, error);
+            cmd_warn("warning: endpoint %s cannot be reconciled: %s", e->name, error);
         if (placeholder_in_endpoint(e, NULL, paste_error) ||
             paste_error_in_endpoint(e, paste_error))
-            (void)cmd_fail(ST_OK, "warning: %s", paste_error);
+            cmd_warn("warning: %s", paste_error);
     }
     for (int i = 0; i < conf->sink_count; i++) {
         if (placeholder_in_sink(&conf->sinks[i], paste_error))
-            (void)cmd_fail(ST_OK, "warning: %s", paste_error);
+            cmd_warn("warning: %s", paste_error);
     }
 }
 
@@ -54,15 +54,15 @@ static void warn_of_tenants(const struct conf *conf)
             continue;
         tenant_survey(conf, e, &survey);
         if (survey.error[0] != '\0')
-            (void)cmd_fail(ST_OK, "warning: endpoint %s: %s", e->name, survey.error);
+            cmd_warn("warning: endpoint %s: %s", e->name, survey.error);
         if (survey.placeholder[0] != '\0')
-            (void)cmd_fail(ST_OK, "warning: %s", survey.placeholder);
+            cmd_warn("warning: %s", survey.placeholder);
         if (survey.paste_error[0] != '\0')
-            (void)cmd_fail(ST_OK, "warning: %s", survey.paste_error);
+            cmd_warn("warning: %s", survey.paste_error);
         if (survey.several[0] != '\0')
-            (void)cmd_fail(ST_OK, "warning: %s", survey.several);
+            cmd_warn("warning: %s", survey.several);
         if (survey.stray[0] != '\0')
-            (void)cmd_fail(ST_OK, "warning: endpoint %s: " TENANT_STRAY, e->name, survey.stray);
+            cmd_warn("warning: endpoint %s: " TENANT_STRAY, e->name, survey.stray);
     }
 }
 
@@ -73,7 +73,7 @@ static void warn_of_channels(const struct conf_alerts *alerts)
         const char *error = conf_channel_error(alerts, &alerts->channels[i]);
 
         if (error != NULL)
-            (void)cmd_fail(ST_OK, "warning: %s", error);
+            cmd_warn("warning: %s", error);
     }
 }
 

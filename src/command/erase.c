@@ -28,7 +28,7 @@ static void replay_spool(const struct command *c)
     if (c->conf != NULL && !c->dry_run)
         spool_replay_all(c->conf, c->db, clock_half(db_deadline(c->db)));
     if (spool_health_load(c->db, c->conf, &health) != ST_OK)
-        warn_spool(db_error_text(c->db));
+        warn_spool(db_error(c->db));
     if (health.local.name == NULL && health.local.error[0] != '\0')
         warn_spool(health.local.error);
     for (int n = 0; spool_health_at(&health, n, &state); n++) {

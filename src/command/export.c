@@ -124,8 +124,10 @@ static enum status audit_payloads(struct command *c)
     bool standby;
     enum status status = diagnose_standby(c->db, &standby);
 
-    if (standby)
-        return cmd_fail(ST_OK, "the database is a standby: this export is not in the audit log");
+    if (standby) {
+        cmd_warn("the database is a standby: this export is not in the audit log");
+        return ST_OK;
+    }
     return status == ST_OK ? audit_record(c->db, cmd_actor(c, "payloads exported"), 0) : status;
 }
 

@@ -24,8 +24,8 @@ enum status filter_options_check(const struct command *c)
         return ST_OK;
     status = events_other_endpoints(c->db, endpoint, &rows);
     if (status == ST_OK && db_rows_count(rows) > 0 && db_value(rows, 0, 0) != NULL)
-        (void)cmd_fail(ST_OK, "endpoint %s has no events; endpoints with events: %s", endpoint,
-                       db_value(rows, 0, 0));
+        cmd_warn("endpoint %s has no events; endpoints with events: %s", endpoint,
+                 db_value(rows, 0, 0));
     db_rows_free(rows);
     return status;
 }

@@ -32,7 +32,7 @@ static enum status forward_check(struct command *c)
 static enum status check_sink(const struct command *c, const struct conf_sink *sink)
 {
     if (sink == NULL || tenant_of(c->args[0]) != NULL)
-        return names_no_forward(ST_REFUSED, c->conf, c->args[0]);
+        return names_fail(ST_REFUSED, NAMES_FORWARD, c->conf, c->args[0]);
     if (sink->wrong != NULL)
         return cmd_fail(ST_CONF, "%s", sink->wrong);
     if (sink->forwarded == NULL)

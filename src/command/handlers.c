@@ -202,7 +202,7 @@ static enum status read_endpoints(struct command *c)
     if (conf_load(path, &lookup, &c->conf, error) == ST_OK)
         return ST_OK;
     if (path[0] != '\0')
-        (void)cmd_fail(ST_OK, "cannot list the endpoints: %s", error);
+        cmd_warn("cannot list the endpoints: %s", error);
     conf_free(c->conf);
     c->conf = NULL;
     return ST_OK;
@@ -218,7 +218,7 @@ static enum status find_endpoint(struct command *c, const struct conf_endpoint *
     if (status != ST_OK || c->conf == NULL)
         return status;
     *endpoint = name == NULL ? &c->conf->endpoints[0] : tenant_endpoint(c->conf, name);
-    return *endpoint != NULL ? ST_OK : names_no_endpoint(ST_USAGE, c->conf, name);
+    return *endpoint != NULL ? ST_OK : names_fail(ST_USAGE, NAMES_ENDPOINT, c->conf, name);
 }
 
 static enum status handlers_run(struct command *c)

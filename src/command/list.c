@@ -33,7 +33,7 @@ static void print_notes(struct db *db, const struct events_filter *filter)
 
     describe_list(db, filter, &d);
     for (int i = 0; i < d.count; i++)
-        (void)cmd_fail(ST_OK, "%s", d.notes[i].text);
+        cmd_warn("%s", d.notes[i].text);
 }
 
 static enum status list_run(struct command *c)

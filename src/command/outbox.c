@@ -33,15 +33,14 @@ struct terms {
     const char *sink, *item; /* what is paused, and what is retried */
     const char *waiting;     /* what waits for a paused sink */
     bool only_forwards;
-    enum status (*report_unknown)(enum status status, const struct conf *conf, const char *name);
+    enum names_kind kind;
 };
 
 static const struct terms *terms_of(const struct command *c)
 {
-    static const struct terms outbox = {"outbox",   "sink", "message",
-                                        "messages", false,  names_no_sink};
+    static const struct terms outbox = {"outbox", "sink", "message", "messages", false, NAMES_SINK};
     static const struct terms forwards = {"forward", "forward", "forward",
-                                          "events",  true,      names_no_forward};
+                                          "events",  true,      NAMES_FORWARD};
 
     return strncmp(c->cmd->name, outbox.command, strlen(outbox.command)) == 0 ? &outbox : &forwards;
 }
@@ -52,7 +51,7 @@ static bool warn_unknown_sink(const struct command *c, const char *sink)
 {
     if (c->conf == NULL || sink == NULL || conf_sink(c->conf, sink) != NULL)
         return false;
-    (void)terms_of(c)->report_unknown(ST_OK, c->conf, sink);
+    names_warn(terms_of(c)->kind, c->conf, sink);
     return true;
 }
 
@@ -108,9 +107,7 @@ static enum status confirm_and_change(struct command *c, enum message_action act
     if (d->selection->count == 0 && c->count > 0) {
         status = ids_none(c, d, item, by_state ? "matches" : d->words->requirement);
         if (terms_of(c)->only_forwards && !c->piped && strchr(c->args[0], ':') == NULL)
-            (void)cmd_fail(
-                ST_OK,
-                "give the forward's id, as hookonce forward list prints it, not the event's");
+            cmd_warn("give the forward's id, as hookonce forward list prints it, not the event's");
         return status;
     }
     if (d->selection->count == 0) {
@@ -177,7 +174,7 @@ enum status outbox_retry(struct command *c)
         return cmd_fail(ST_USAGE, "the configuration has no %s %s: check the name and --config",
                         terms_of(c)->sink, sink);
     if (sink != NULL && conf_sink(c->conf, sink) == NULL)
-        return terms_of(c)->report_unknown(ST_USAGE, c->conf, sink);
+        return names_fail(ST_USAGE, terms_of(c)->kind, c->conf, sink);
     return run_action(c, MESSAGES_RETRY);
 }
 

@@ -99,10 +99,9 @@ static enum status pause_run(struct command *c)
 static void advise(const struct command *c, const struct resume_result *result)
 {
     if (result->failed > 0)
-        (void)cmd_fail(ST_OK, "for the errors, run hookonce causes");
+        cmd_warn("for the errors, run hookonce causes");
     if (result->failed + result->queued > 0 && events_lack_worker(c->db))
-        (void)cmd_fail(ST_OK,
-                       "no worker is running: to process the rest, run hookonce worker --drain");
+        cmd_warn("no worker is running: to process the rest, run hookonce worker --drain");
 }
 
 static enum status resume_now(struct command *c)

@@ -58,7 +58,7 @@ static struct conf *load_own_conf(const struct command *c)
     conf_find(&lookup, found);
     if (access(path, F_OK) != 0 || conf_load(path, &lookup, &conf, error) == ST_OK)
         return conf;
-    (void)cmd_fail(ST_OK, "using the default for each time that no option gives: %s", error);
+    cmd_warn("using the default for each time that no option gives: %s", error);
     conf_free(conf);
     return NULL;
 }

@@ -74,7 +74,7 @@ static void print_warning(void *to, const char *sentence)
 
     clear_line(to);
     text_clean(clean, sizeof(clean), sentence, sizeof(clean), 0);
-    (void)cmd_fail(ST_OK, "%s", clean);
+    cmd_warn("%s", clean);
 }
 
 static void progress(void *to, const struct reconcile *r)
@@ -125,7 +125,7 @@ static enum status end_early(const struct reconcile *r, enum status status)
 static enum status conclude(struct command *c, const struct reconcile *r, enum status status)
 {
     if (!r->dry_run && r->done > 0 && audit_record(c->db, cmd_actor(c, NULL), r->done) != ST_OK)
-        (void)cmd_fail(ST_OK, "could not write the audit log: %s", db_error_text(c->db));
+        cmd_warn("could not write the audit log: %s", db_error(c->db));
     if (stop_requested())
         return cmd_fail(ST_REFUSED, "interrupted: run it again to continue");
     if (status != ST_OK)
@@ -208,7 +208,7 @@ static enum status select_endpoints(const struct command *c, const struct conf_e
 static enum status select_nothing(const struct command *c)
 {
     if (c->site == NULL)
-        return names_no_endpoint(ST_USAGE, c->conf, c->args[0]);
+        return names_fail(ST_USAGE, NAMES_ENDPOINT, c->conf, c->args[0]);
     c->site->skipped = true;
     if (c->value[JSON] != NULL)
         puts("{\"skipped\": true}");

@@ -32,7 +32,7 @@ static bool print_failures(const struct command *c, const struct failure_filter 
         return true;
     count = db_rows_count(rows);
     if (count > 0 && c->json && !alone)
-        (void)cmd_fail(ST_OK, "%d failed deliveries match too: see them without --json", count);
+        cmd_warn("%d failed deliveries match too: see them without --json", count);
     else if (count > 0)
         view_print(c, &failures_view, rows);
     if (count > 0 && !c->json)

@@ -120,9 +120,9 @@ static enum status follow(const struct command *c, struct tail *tail)
         if (status == ST_OK ? last : !is_outage(status))
             return status;
         if (status != ST_OK && !down)
-            (void)cmd_fail(ST_OK, "database unavailable, retrying: %s", db_error_text(c->db));
+            cmd_warn("database unavailable, retrying: %s", db_error(c->db));
         if (status == ST_OK && down)
-            (void)cmd_fail(ST_OK, "reconnected to the database");
+            cmd_warn("reconnected to the database");
         down = status != ST_OK;
     }
     return ST_OK;
@@ -146,7 +146,7 @@ static enum status tail_run(struct command *c)
     if (status == ST_OK)
         status = tail_start(tail);
     if (status == ST_OK) {
-        (void)cmd_fail(ST_OK, "waiting for events; press Ctrl-C to stop");
+        cmd_warn("waiting for events; press Ctrl-C to stop");
         status = follow(c, tail);
     }
     tail_free(tail);

@@ -65,21 +65,25 @@ const char *log_mark(int level)
     return mark;
 }
 
-/* Writes a line, or loses it instead of blocking: a pipe that polls as writable has room for
- * PIPE_BUF bytes. */
-static void write_stderr(int level, const char *line, size_t len)
+/* A pipe that polls as writable has room for PIPE_BUF bytes. */
+bool log_try_stderr(const char *line)
 {
     struct pollfd p = {STDERR_FILENO, POLLOUT, 0};
+
+    return poll(&p, 1, 0) == 1 && (p.revents & POLLOUT) != 0 &&
+           write(STDERR_FILENO, line, strlen(line)) >= 0;
+}
+
+static void write_stderr(int level, const char *line, size_t len)
+{
     char marked[LOG_LINE_MAX + 4];
-    int marked_len;
 
     if (stderr_writer.write != NULL) {
         stderr_writer.write(stderr_writer.to, line, len);
         return;
     }
-    marked_len = snprintf(marked, sizeof(marked), "%s%.*s", log_mark(level), (int)len, line);
-    if (marked_len > 0 && poll(&p, 1, 0) == 1 && (p.revents & POLLOUT) != 0)
-        (void)!write(STDERR_FILENO, marked, (size_t)marked_len);
+    snprintf(marked, sizeof(marked), "%s%.*s", log_mark(level), (int)len, line);
+    log_try_stderr(marked);
 }
 
 /* Rotates a large file to PATH.1, unless another process has just done it. Returns whether it did.
@@ -95,7 +99,7 @@ static bool rotate_if_large(int fd, const char *path)
     snprintf(older, sizeof(older), "%s.1", path);
     rotated = stat(path, &now) == 0 && now.st_ino == st.st_ino && now.st_dev == st.st_dev &&
               rename(path, older) == 0;
-    (void)!flock(fd, LOCK_UN);
+    flock(fd, LOCK_UN);
     return rotated;
 }
 
@@ -118,7 +122,7 @@ void log_rotate_stderr(void)
         return;
     fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_NOCTTY, st.st_mode & 0666);
     if (fd >= 0) {
-        (void)!dup2(fd, STDERR_FILENO);
+        dup2(fd, STDERR_FILENO);
         close(fd);
     }
 }

@@ -46,7 +46,7 @@ int slot_await_working(uint64_t queue, int waiting)
         for (int slot = 0; held == SLOT_BUSY && slot < WORKING_SLOTS; slot++)
             held = lock_slot(queue, slot);
         if (held == SLOT_BUSY)
-            (void)!stop_wait(-1, POLL_MS);
+            stop_wait(-1, POLL_MS);
     }
     slot_release(waiting);
     return held;

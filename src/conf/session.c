@@ -21,6 +21,6 @@ enum status conf_try_login(struct db *db, const char *source, char error[CONF_ER
 
     if (status != ST_OK)
         snprintf(error, CONF_ERROR_MAX, "%s: cannot log in to the new database: %s", source,
-                 db != NULL ? db_error_text(db) : status_text(status));
+                 db != NULL ? db_error(db) : status_text(status));
     return status;
 }

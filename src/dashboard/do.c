@@ -172,7 +172,7 @@ static void run_for_rows(struct page *p, const struct action *action)
     if (status != ST_OK) {
         p->code = status_http(status);
         action_report(p, false, "Stopped here: %s: %s", status_text(status),
-                      p->db != NULL ? db_error_text(p->db) : "");
+                      p->db != NULL ? db_error(p->db) : "");
     }
     prepend_heading(p);
     /* A redirect, so that reloading the event's page does not repeat the action. */

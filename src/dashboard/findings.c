@@ -221,7 +221,7 @@ int page_health(const struct page *p, const char *endpoint, struct health *healt
     if (p->db != NULL)
         health_load(health, p->db, p->conf);
     else
-        health_fail(health, p->conf, p->conf == NULL ? ST_CONF : ST_DB_DOWN, p->wrong);
+        health_fail(health, p->conf, p->conf == NULL ? ST_CONF : ST_DB_DOWN, p->sqlstate, p->wrong);
     return status_http(health->failure == ST_OK ? ST_OK : ST_DB_DOWN);
 }
 

@@ -47,6 +47,7 @@ struct page {
     struct conf *conf;  /* NULL: wrong says why */
     const char *config; /* the configuration's file; "": the environment */
     const char *wrong;  /* why there is no configuration, or no database */
+    char sqlstate[6];   /* of the failure to connect */
 };
 
 /* The words for what is sent. A site that only forwards is not told of sinks and the outbox. */

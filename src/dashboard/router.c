@@ -100,7 +100,8 @@ static void open_database(struct visit *v)
     db_until(p->db, clock_ms() + PAGE_SECONDS * 1000);
     if (db_ready(p->db) == ST_OK)
         return;
-    snprintf(v->wrong, sizeof(v->wrong), "%s", db_error_text(p->db));
+    snprintf(v->wrong, sizeof(v->wrong), "%s", db_error(p->db));
+    memcpy(p->sqlstate, db_failure(p->db)->sqlstate, sizeof(p->sqlstate));
     db_free(p->db);
     p->db = NULL;
 }
@@ -109,7 +110,8 @@ static void open_database(struct visit *v)
 static void detect_standby(struct page *p)
 {
     db_require_schema(p->db, false);
-    (void)!diagnose_standby(p->db, &p->standby);
+    if (diagnose_standby(p->db, &p->standby) != ST_OK)
+        p->standby = false;
     db_require_schema(p->db, true);
 }
 
@@ -122,7 +124,7 @@ static void show_failure(struct page *p, enum status status)
     page_begin(p, NULL, "This page could not be loaded", 0);
     ui_notice(&p->html, TONE_BAD, status_text(status));
     buf_text(&p->html, "<pre>");
-    html_text(&p->html, p->db == NULL ? "" : db_error_text(p->db));
+    html_text(&p->html, p->db == NULL ? "" : db_error(p->db));
     buf_text(&p->html, "</pre>\n<p>See <a href=\"./setup\">Setup</a> for what is missing.</p>\n");
     page_spool(p, true);
 }

@@ -218,7 +218,7 @@ static enum status commit_receipts(struct list_job *job)
 
     for (int pass = 0; status == ST_OK && !all_stored(job); pass++) {
         status = pass == PASSES ? ST_DB_RETRY : receive_elements(job, pass > 0);
-        if (status == ST_DB_TIMEOUT && pass == 0 && db_lock_timed_out(job->db))
+        if (status == ST_DB_TIMEOUT && pass == 0 && db_failed_with(job->db, SQLSTATE_LOCK_TIMEOUT))
             status = ST_OK;
         if (status == ST_OK && !all_stored(job))
             status = count_redeliveries(job);
@@ -270,7 +270,7 @@ static int apply_pipelined(struct list_job *job, int count)
          n < count && p->plan.mode == PLAN_AUTO && item_prepare(&p->item) == ST_OK; p++)
         items[n++] = &p->item;
     if (n > 0)
-        (void)!pipeline_commit(job->db, &limits, items, n, false, &committed);
+        pipeline_commit(job->db, &limits, items, n, false, &committed);
     for (int i = 0; i < committed; i++) {
         struct receive_result result;
 

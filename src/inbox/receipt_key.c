@@ -260,6 +260,6 @@ void receipt_key_report_missing(struct db *db, const struct receipt *receipt)
     db_text(&params, "check the endpoint's id and type keys against this event");
     if (db_transaction(db, &inbox_limits, report_sql, &params, &rows) != ST_OK)
         log_say("endpoint %s: cannot open the review for an event without an id or type: %s",
-                receipt->endpoint, db_error_text(db));
+                receipt->endpoint, db_error(db));
     db_rows_free(rows);
 }

@@ -145,6 +145,6 @@ enum status store(struct db *db, struct store_state *state, struct request *r)
         if (pause)
             clock_jitter(JITTER_LOW_MS, JITTER_HIGH_MS, deadline);
     }
-    r->db_error = status == ST_OK || status == ST_SIG_REUSED ? "" : db_error(db);
+    r->db_error = status == ST_OK || status == ST_SIG_REUSED ? "" : db_failure(db)->record;
     return status;
 }

@@ -114,7 +114,7 @@ static bool await_delay(const struct conf *conf, int64_t next_due, int64_t until
 
     if (next_due >= until || !conf_has_delay(conf))
         return false;
-    (void)!stop_wait(-1, left > 0 && left < AWAIT_MS ? left : AWAIT_MS);
+    stop_wait(-1, left > 0 && left < AWAIT_MS ? left : AWAIT_MS);
     return !stop_requested() && clock_left(until) > 0;
 }
 
@@ -132,7 +132,7 @@ void drain_queues(struct site *site)
         while (status == ST_OK && await_delay(site->conf, next_due, until));
     }
     if (status != ST_OK && status != site->drained) /* a lasting failure is logged once */
-        log_say("after the response: %s: %s", status_text(status), db_error_text(site->db));
+        log_say("after the response: %s: %s", status_text(status), db_error(site->db));
     site->drained = status;
 }
 

@@ -378,8 +378,7 @@ static void retire(struct active_attempts *active, int64_t expired)
         }
         if (a->record == RECORD_PENDING && (a->result.delivered || attempt_is_delivered(a)))
             log_say("a delivery could not be recorded (%s): the message will be sent again",
-                    db_error(active->db)[0] != '\0' ? db_error_text(active->db)
-                                                    : "its row is locked");
+                    db_error(active->db)[0] != '\0' ? db_error(active->db) : "its row is locked");
         if (a->verdict == VERDICT_OPEN) /* the facts could not be read */
             a->verdict = verdict_after_sending(a);
         if (a->message.probe)

@@ -244,14 +244,14 @@ static int dispatch_work(const struct queue *q, int i UNUSED)
     if (active_attempts_have_room(active))
         until = 0;
     if (active_attempts_are_stalled(active)) {
-        (void)!stop_wait(wake_fd, RECORD_RETRY_MS);
+        stop_wait(wake_fd, RECORD_RETRY_MS);
     } else if (active->list != NULL) {
         sink_pool_watch(active->pool, wake_fd);
         active_attempts_run(active, until);
         sink_pool_watch(active->pool, -1);
     } else if (any_sink_resumes(d, q) &&
                active_attempts_next_change(active, INT64_MAX) < INT64_MAX) {
-        (void)!stop_wait(wake_fd, clock_left(until));
+        stop_wait(wake_fd, clock_left(until));
     }
     return 1;
 }
@@ -273,9 +273,9 @@ static void dispatch_wait(const struct queue *q, int fd, int ms)
         active_attempts_run(active, step);
         if (db_denied(active->db) || active_attempts_record(active) != ST_OK ||
             active_attempts_are_stalled(active))
-            (void)!stop_wait(-1, clock_left(step));
+            stop_wait(-1, clock_left(step));
     }
-    (void)!stop_wait(fd, clock_left(until));
+    stop_wait(fd, clock_left(until));
 }
 
 static void dispatch_finish(const struct queue *q, bool continued)
@@ -309,7 +309,7 @@ static void store_routes(struct dispatcher *d)
 
     d->stored = sink_state_store_routes(db, d->active.conf) == ST_OK;
     if (!d->stored)
-        log_say("cannot record the destinations' URLs and commands (%s)", db_error_text(db));
+        log_say("cannot record the destinations' URLs and commands (%s)", db_error(db));
 }
 
 /* The routing and the routes are stored only once, or dispatchers with different configurations
@@ -348,7 +348,7 @@ static enum status dispatch_upkeep(const struct queue *q)
     status = repair(d);
     if (status != ST_DB_TIMEOUT)
         return status;
-    log_say("timed out checking the queues (%s)", db_error_text(q->db));
+    log_say("timed out checking the queues (%s)", db_error(q->db));
     return ST_OK;
 }
 

@@ -294,14 +294,14 @@ enum status db_commit(struct db *db)
 
 void db_roll_back(struct db *db)
 {
-    char cause[DB_ERROR_MAX];
+    struct db_failure cause;
 
     if (db->conn == NULL || db->pq->PQtransactionStatus(db->conn) == PQTRANS_IDLE)
         return;
-    memcpy(cause, db->error, sizeof(cause));
+    cause = db->failure;
     if (db_script(db, "ROLLBACK") != ST_OK)
         session_hang_up(db);
-    memcpy(db->error, cause, sizeof(cause));
+    db->failure = cause;
 }
 
 enum status db_end(struct db *db, enum status status)
@@ -335,11 +335,6 @@ enum status db_query(struct db *db, const char *sql, const struct db_params *par
     db_rows_free(results[0]);
     *rows = results[1];
     return status;
-}
-
-bool db_lock_timed_out(const struct db *db)
-{
-    return strncmp(db->error, "55P03 ", 6) == 0;
 }
 
 enum status db_count(struct db *db, const char *sql, const struct db_params *params, int64_t *count)

@@ -46,45 +46,41 @@ static void copy_reason(const char *message, const char *text, char reason[DB_ER
     }
 }
 
-static void explain_settings(const struct db_refusal *r, char error[DB_ERROR_MAX])
+static void explain_settings(const struct db_refusal *r, struct db_failure *failure)
 {
     const struct cause *cause = find_cause(r->message);
-    char reason[DB_ERROR_MAX], text[2 * DB_ERROR_MAX];
+    char reason[DB_ERROR_MAX];
 
     copy_reason(r->message, cause != NULL ? cause->text : "", reason);
     if (r->file_problem[0] != '\0')
-        snprintf(text, sizeof(text), "%s; %s", r->file_problem, reason);
-    else if (cause == NULL)
-        return;
-    else if (strcmp(cause->text, UNVERIFIED) == 0)
-        snprintf(text, sizeof(text),
-                 "%s: %s; the server's certificate is not signed by a CA in %.200s, or has expired "
-                 "or been revoked",
-                 UNVERIFIED, cause->remedy, r->ca_file);
-    else
-        snprintf(text, sizeof(text), "%s: %s", reason, cause->remedy);
-    sqlstate_describe(DB_SQLSTATE_SETTINGS, text, error, DB_ERROR_MAX);
+        sqlstate_describe(failure, SQLSTATE_SETTINGS, "%s; %s", r->file_problem, reason);
+    else if (cause != NULL && strcmp(cause->text, UNVERIFIED) == 0)
+        sqlstate_describe(
+            failure, SQLSTATE_SETTINGS,
+            "%s: %s; the server's certificate is not signed by a CA in %.200s, or has expired "
+            "or been revoked",
+            UNVERIFIED, cause->remedy, r->ca_file);
+    else if (cause != NULL)
+        sqlstate_describe(failure, SQLSTATE_SETTINGS, "%s: %s", reason, cause->remedy);
 }
 
-static void explain_options(const char *reason, char error[DB_ERROR_MAX])
+static void explain_options(const char *reason, struct db_failure *failure)
 {
-    char hint[DB_ERROR_MAX];
-
-    snprintf(hint, sizeof(hint),
-             "PgBouncer rejects options= in the connection string: remove it, and replace a "
-             "search_path with schema = NAME in the configuration: %s",
-             reason);
-    sqlstate_describe("08P01", hint, error, DB_ERROR_MAX);
+    sqlstate_describe(
+        failure, "08P01",
+        "PgBouncer rejects options= in the connection string: remove it, and replace a "
+        "search_path with schema = NAME in the configuration: %s",
+        reason);
 }
 
 /* The server responds with 28000 when libpq has gone on without TLS, or without a certificate. Any
  * other SQLSTATE shows that the settings have served. */
-void db_explain(const struct db_refusal *refusal, char error[DB_ERROR_MAX])
+void db_explain(const struct db_refusal *refusal, struct db_failure *failure)
 {
     const char *options = strstr(refusal->message, "unsupported startup parameter");
 
     if (options != NULL)
-        explain_options(options, error);
+        explain_options(options, failure);
     else if (refusal->sqlstate[0] == '\0' || strcmp(refusal->sqlstate, "28000") == 0)
-        explain_settings(refusal, error);
+        explain_settings(refusal, failure);
 }

@@ -14,7 +14,7 @@ struct db_refusal {
     const char *ca_file;
 };
 
-/* Replaces an error of db_error's form by the cause and its remedy, if they are known. */
-void db_explain(const struct db_refusal *refusal, char error[DB_ERROR_MAX]);
+/* Replaces the failure's text by the cause and its remedy, if they are known. */
+void db_explain(const struct db_refusal *refusal, struct db_failure *failure);
 
 #endif

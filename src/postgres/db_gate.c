@@ -4,6 +4,7 @@
 #include "common/digest.h"
 #include "db_policies.h"
 #include "postgres/db_gate.sql.h"
+#include "sqlstate.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -30,8 +31,8 @@ static int oldest_version(const struct gate *gate)
 
 static enum status too_old(struct db *db, int required)
 {
-    snprintf(db->error, sizeof(db->error), "----- version %d or later is required%s", required,
-             ADVICE(": run hookonce migrate", ""));
+    sqlstate_describe(&db->failure, NULL, "version %d or later is required%s", required,
+                      ADVICE(": run hookonce migrate", ""));
     return ST_DB_SCHEMA_OLD;
 }
 
@@ -44,11 +45,6 @@ enum status gate_require_current(struct db *db)
         (gate->passed && gate->version == 0))
         return ST_OK;
     return too_old(db, DB_SCHEMA_OLDEST);
-}
-
-static bool failed_with(const struct db *db, const char *sqlstate)
-{
-    return strncmp(db->error, sqlstate, 5) == 0;
 }
 
 /* Records the result of the version check, and returns the status for the caller. */
@@ -64,12 +60,14 @@ static enum status take_result(struct db *db, enum status status, struct db_rows
     db->gate.passed = status == ST_OK;
     if (status != ST_DB_SQL && status != ST_DB_SCHEMA)
         return status;
-    if ((failed_with(db, "42501") || failed_with(db, "22003")) && !db->gate.by_catalogue) {
+    if ((db_failed_with(db, SQLSTATE_NO_PRIVILEGE) || db_failed_with(db, "22003")) &&
+        !db->gate.by_catalogue) {
         db->gate.by_catalogue = true;
         db->resend = true;
     }
     /* the failing cast, a missing hookonce_versions, a missing column: see db_gate.sql */
-    if (!failed_with(db, "22P02") && !failed_with(db, "42P01") && !failed_with(db, "42703"))
+    if (!db_failed_with(db, "22P02") && !db_failed_with(db, SQLSTATE_NO_TABLE) &&
+        !db_failed_with(db, "42703"))
         return status;
     return too_old(db, oldest_version(&db->gate));
 }

@@ -133,7 +133,7 @@ static void keep_detail(struct db *db, const PGresult *result, const char *state
     const char *detail = db->pq->PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
     bool has_data = state == NULL || strncmp(state, "22", 2) == 0 || strncmp(state, "23", 2) == 0;
 
-    snprintf(db->detail, sizeof(db->detail), "%s", detail != NULL && !has_data ? detail : "");
+    snprintf(db->failure.detail, DB_ERROR_MAX, "%s", detail != NULL && !has_data ? detail : "");
 }
 
 /* A table or privilege that a user's code lacks is no fault of hookonce's schema. */
@@ -141,8 +141,7 @@ static enum status blame_handler(struct db *db)
 {
     const char *role = db->pq->PQparameterStatus(db->conn, "session_authorization");
 
-    sqlstate_add_grant(role != NULL ? role : db->pq->PQuser(db->conn), db->error,
-                       sizeof(db->error));
+    sqlstate_add_grant(&db->failure, role != NULL ? role : db->pq->PQuser(db->conn));
     return ST_DB_SQL;
 }
 
@@ -155,8 +154,8 @@ static enum status classify_failure(struct db *db, const PGresult *result)
     const char *severity = db->pq->PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
     enum status status = sqlstate_classify(state);
 
-    sqlstate_describe(state, message != NULL ? message : db->pq->PQerrorMessage(db->conn),
-                      db->error, sizeof(db->error));
+    sqlstate_describe(&db->failure, state, "%s",
+                      message != NULL ? message : db->pq->PQerrorMessage(db->conn));
     keep_detail(db, result, state);
     if (status == ST_DB_SCHEMA &&
         sqlstate_in_handler(db->pq->PQresultErrorField(result, PG_DIAG_CONTEXT)))
@@ -184,21 +183,20 @@ static enum status classify_result(struct db *db, const PGresult *result, const 
     if (got != PGRES_COMMAND_OK && got != PGRES_TUPLES_OK) {
         status = classify_failure(db, result);
         if (status == ST_DB_SQL && tag != NULL && strcmp(tag, "BEGIN") == 0 &&
-            strncmp(db->error, "0A000 ", 6) == 0 && !db->standby)
+            db_failed_with(db, "0A000") && !db->standby)
             db->standby = db->resend = true;
         return status;
     }
     db->completed++;
     said = db->pq->PQcmdStatus((PGresult *)result);
     if (db->unreplicated && strcmp(said, "COMMIT") == 0) {
-        snprintf(db->error, sizeof(db->error),
-                 "----- the synchronous standby did not confirm the COMMIT");
+        sqlstate_describe(&db->failure, NULL, "the synchronous standby did not confirm the COMMIT");
         session_hang_up(db);
         return ST_DB_LOST;
     }
     if (tag == NULL || strcmp(said, tag) == 0)
         return ST_OK;
-    snprintf(db->error, sizeof(db->error), "----- %s returned %s", tag, said);
+    sqlstate_describe(&db->failure, NULL, "%s returned %s", tag, said);
     return ST_DB_SQL;
 }
 
@@ -336,10 +334,10 @@ static enum status read_results(struct db *db, const struct db_step *steps, size
     return status;
 }
 
-/* Reads to the end of a pipeline that failed. db_error keeps the first error: the cause. */
+/* Reads to the end of a pipeline that failed. The session keeps the first error: the cause. */
 static void clear_pipeline(struct db *db, enum status first)
 {
-    char cause[DB_ERROR_MAX];
+    struct db_failure cause;
 
     /* the session is unusable if only part of the pipeline was sent, or if the server has become
      * read-only */
@@ -347,9 +345,9 @@ static void clear_pipeline(struct db *db, enum status first)
         session_hang_up(db);
     if (db->conn == NULL)
         return;
-    memcpy(cause, db->error, sizeof(cause));
-    (void)!read_to_sync(db);
-    memcpy(db->error, cause, sizeof(cause));
+    cause = db->failure;
+    read_to_sync(db);
+    db->failure = cause;
 }
 
 static void end_round_trip(struct db *db)

@@ -3,6 +3,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "postgres/db_policies.sql.h"
+#include "sqlstate.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -25,7 +26,7 @@ void db_set_receiver(struct db *db)
 
 enum status policies_notice(struct db *db, enum status status, struct db_rows **rows UNUSED)
 {
-    bool invalid_value = status == ST_DB_SQL && strncmp(db->error, "22", 2) == 0;
+    bool invalid_value = status == ST_DB_SQL && db_failed_with(db, "22");
 
     if (invalid_value && !db->gate.off && !db->gate.secured) {
         db->gate.secured = db->resend = true;
@@ -103,8 +104,8 @@ enum status policies_check(struct db *db, const char *sql)
          at += len) {
         if (!names_table(sql, name))
             continue;
-        snprintf(db->error, sizeof(db->error),
-                 "42501 row-level security hides rows of %s from this role", name);
+        sqlstate_describe(&db->failure, SQLSTATE_NO_PRIVILEGE,
+                          " row-level security hides rows of %s from this role", name);
         db->gate.refresh_at = 0; /* a corrected policy takes effect at once */
         return ST_DB_SCHEMA;
     }

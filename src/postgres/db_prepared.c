@@ -135,10 +135,10 @@ void prepared_forget_names(struct db *db)
 bool prepared_name_failed(struct db *db)
 {
     if (db->unprepared || db->conn == NULL ||
-        (strncmp(db->error, "26000 ", 6) != 0 && strncmp(db->error, "42P05 ", 6) != 0))
+        (!db_failed_with(db, "26000") && !db_failed_with(db, "42P05")))
         return false;
     /* stop preparing when the name is the pooler's own, or when querying the names did not help */
-    if (strstr(db->error, PREFIX) == NULL || db->names_queried)
+    if (strstr(db->failure.message, PREFIX) == NULL || db->names_queried)
         db->unprepared = true;
     db->shared = true;
     limit_confirmations(db, 0);

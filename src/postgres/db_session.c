@@ -177,24 +177,24 @@ void db_on_stall(struct db *db, bool (*keep_waiting)(void *self, int waited_ms),
     db->waiter = self;
 }
 
-const char *db_error(const struct db *db)
+const struct db_failure *db_failure(const struct db *db)
 {
-    return db->error;
+    return &db->failure;
 }
 
-const char *db_error_text(const struct db *db)
+const char *db_error(const struct db *db)
 {
-    return db->error + strspn(db->error, "- ");
+    return db->failure.sqlstate[0] != '\0' ? db->failure.record : db->failure.message;
+}
+
+bool db_failed_with(const struct db *db, const char *sqlstate)
+{
+    return strncmp(db->failure.sqlstate, sqlstate, strlen(sqlstate)) == 0;
 }
 
 const char *db_file_problem(const struct db *db)
 {
     return db->file_problem[0] != '\0' ? db->file_problem : NULL;
-}
-
-const char *db_error_detail(const struct db *db)
-{
-    return db->detail;
 }
 
 bool db_denied(const struct db *db)
@@ -224,7 +224,7 @@ bool db_names_path(const struct db *db)
 
 enum status session_lost(struct db *db)
 {
-    sqlstate_describe(NULL, db->pq->PQerrorMessage(db->conn), db->error, sizeof(db->error));
+    sqlstate_describe(&db->failure, NULL, "%s", db->pq->PQerrorMessage(db->conn));
     session_hang_up(db);
     return ST_DB_LOST;
 }
@@ -255,11 +255,11 @@ enum status session_wait(struct db *db, short events, short *got)
     if (ready)
         return ST_OK;
     if (db->keep_waiting != NULL && clock_left(db->deadline) > 0)
-        snprintf(db->error, sizeof(db->error),
-                 "----- no response within %d ms, and the process is needed for other requests",
-                 waited_ms);
+        sqlstate_describe(&db->failure, NULL,
+                          "no response within %d ms, and the process is needed for other requests",
+                          waited_ms);
     else
-        snprintf(db->error, sizeof(db->error), "----- no response within the time limit");
+        sqlstate_describe(&db->failure, NULL, "no response within the time limit");
     session_hang_up(db);
     return ST_DB_TIMEOUT;
 }
@@ -312,8 +312,8 @@ static enum status refused(struct db *db)
     session_hang_up(db);
     if (sqlstate_take(message, state))
         status = sqlstate_classify(state);
-    sqlstate_describe(state[0] != '\0' ? state : NULL, message, db->error, sizeof(db->error));
-    db_explain(&refusal, db->error);
+    sqlstate_describe(&db->failure, state, "%s", message);
+    db_explain(&refusal, &db->failure);
     return status == ST_DB_DENIED ? ST_DB_DENIED : ST_DB_DOWN;
 }
 
@@ -357,8 +357,8 @@ static enum status check_encoding(struct db *db)
 
     if (encoding != NULL && strcmp(encoding, "UTF8") == 0)
         return ST_OK;
-    snprintf(db->error, sizeof(db->error), "----- the database's encoding is %s, not UTF8",
-             encoding == NULL ? "unknown" : encoding);
+    sqlstate_describe(&db->failure, NULL, "the database's encoding is %s, not UTF8",
+                      encoding == NULL ? "unknown" : encoding);
     session_hang_up(db);
     return ST_DB_CHARSET;
 }
@@ -370,9 +370,9 @@ static enum status check_version(struct db *db)
 
     if (version == NULL || atoi(version) >= OLDEST_SERVER)
         return ST_OK;
-    snprintf(db->error, sizeof(db->error),
-             "----- the server is PostgreSQL %.*s; version %d or later is required",
-             (int)strcspn(version, " "), version, OLDEST_SERVER);
+    sqlstate_describe(&db->failure, NULL,
+                      "the server is PostgreSQL %.*s; version %d or later is required",
+                      (int)strcspn(version, " "), version, OLDEST_SERVER);
     session_hang_up(db);
     return ST_DB_OLD;
 }
@@ -453,8 +453,8 @@ static enum status connect_hosts(struct db *db, const struct db_string *string)
         hosts = given;
     }
     if (hosts.count > DB_HOSTS_MAX) {
-        snprintf(db->error, sizeof(db->error),
-                 "----- more than %d hosts in the connection string: remove some", DB_HOSTS_MAX);
+        sqlstate_describe(&db->failure, NULL,
+                          "more than %d hosts in the connection string: remove some", DB_HOSTS_MAX);
         return ST_DB_DOWN;
     }
     for (int i = 0; i < hosts.count && status != ST_OK && status != ST_DB_DENIED; i++) {
@@ -474,14 +474,14 @@ static enum status connect_db(struct db *db)
     enum status status = ST_DB_DOWN;
 
     if (db->pq == NULL && (db->pq = pq_load(&why)) == NULL) {
-        snprintf(db->error, sizeof(db->error), "----- libpq cannot be loaded: %s", why);
+        sqlstate_describe(&db->failure, NULL, "libpq cannot be loaded: %s", why);
         return ST_DB_DOWN;
     }
     db->silent = true;
     if (db_string_read(db->pq, db->conninfo, &string))
         status = connect_hosts(db, &string);
     else
-        snprintf(db->error, sizeof(db->error), "----- %s", string.why);
+        sqlstate_describe(&db->failure, NULL, "%s", string.why);
     db_string_release(&string);
     db->denied = status == ST_DB_DENIED;
     return status;
@@ -504,7 +504,7 @@ static bool alive(struct db *db)
 enum status db_ready(struct db *db)
 {
     FAULT("the session", db->conn == NULL ? -1 : db->pq->PQsocket(db->conn));
-    db->error[0] = '\0';
+    db->failure.sqlstate[0] = db->failure.message[0] = db->failure.record[0] = '\0';
     if (db->conn != NULL && !alive(db))
         session_hang_up(db);
     return db->conn != NULL ? ST_OK : connect_db(db);

@@ -77,10 +77,9 @@ struct db {
     struct prepared prepared[SESSION_STATEMENTS];
     char path[DB_PATH_MAX];     /* the search_path that the connection string gives, or "" */
     char schema[DB_SCHEMA_MAX]; /* put before the search_path; "": none */
-    char error[DB_ERROR_MAX];
+    struct db_failure failure;
     char file_problem[DB_FILE_PROBLEM_MAX];          /* see db_file_problem */
     char ca_file[200];                               /* of the last connection, for messages */
-    char detail[DB_ERROR_MAX];                       /* see db_error_detail */
     bool (*keep_waiting)(void *self, int waited_ms); /* see db_on_stall */
     void *waiter;
 };

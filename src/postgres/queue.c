@@ -179,7 +179,7 @@ static enum status queue_sweep(const struct queue *q, struct queue_state *state,
                 dead_lettered, q->kind->name);
     if (status != ST_DB_TIMEOUT)
         return status;
-    log_say("timed out checking for %s to dead-letter (%s)", q->kind->name, db_error_text(q->db));
+    log_say("timed out checking for %s to dead-letter (%s)", q->kind->name, db_error(q->db));
     return ST_OK; /* a slow sweep must not stop the work */
 }
 

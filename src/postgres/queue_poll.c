@@ -27,7 +27,7 @@ static bool queue_wait(const struct queue *q, int wake_fd, int ms)
         if (q->kind->wait != NULL)
             q->kind->wait(q, wake_fd, step);
         else
-            (void)!stop_wait(wake_fd, step);
+            stop_wait(wake_fd, step);
         if (wake_pending(wake_fd))
             return true;
         ms = clock_left(until);
@@ -71,7 +71,7 @@ static void wait_for_database(const struct queue *q, enum status status, int64_t
     int ms = (int)backoff_ms(BACKOFF_FIRST_MS, BACKOFF_MAX_MS, earlier_failures);
 
     if (earlier_failures == 0)
-        log_say("%s (%s): retrying", status_text(status), db_error_text(q->db));
+        log_say("%s (%s): retrying", status_text(status), db_error(q->db));
     queue_pass_turn(q); /* another process may still have a session */
     (void)queue_wait(q, -1, status == ST_DB_DENIED ? DENIED_MS : ms);
 }
@@ -101,8 +101,8 @@ static bool queue_sleep(const struct queue *q, struct idler *idler)
     wait_for_work(q, idler, ms);
     idler->alert_since = idler->awake_since = clock_ms();
     db_until(q->db, clock_ms() + AWAKE_MS);
-    if (queue_must_end(q))
-        (void)!db_ready(q->db); /* for the last heartbeat */
+    if (queue_must_end(q) && db_ready(q->db) != ST_OK) /* for the last heartbeat */
+        db_close(q->db);
     return true;
 }
 
@@ -199,7 +199,7 @@ enum status queue_run(const struct queue *q)
 {
     enum status status = q->drain ? queue_drain(q, NULL) : queue_poll(q);
 
-    if (status == ST_OK) /* else db_error must stay, and the heartbeat expires */
+    if (status == ST_OK) /* else the failure must stay, and the heartbeat expires */
         queue_leave(q);
     return status;
 }

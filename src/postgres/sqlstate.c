@@ -4,8 +4,11 @@
 #include "common/compiler.h"
 #include "postgres/db.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+
+enum { MESSAGE_MAX = DB_ERROR_MAX - sizeof("42501 ") }; /* bytes, so that the record fits */
 
 /* The first row whose prefix fits decides. */
 static const struct {
@@ -41,9 +44,9 @@ enum status sqlstate_classify(const char *sqlstate)
     return ST_DB_SQL;
 }
 
-bool db_disk_full(const char *error)
+bool db_disk_full(const char *record)
 {
-    return strncmp(error, "53100 ", 6) == 0;
+    return strncmp(record, SQLSTATE_DISK_FULL " ", strlen(SQLSTATE_DISK_FULL " ")) == 0;
 }
 
 bool sqlstate_take(char *message, char state[6])
@@ -93,16 +96,22 @@ static void cut_to_character(char *text)
         text[len - 1 - tail] = '\0';
 }
 
-void sqlstate_describe(const char *sqlstate, const char *message, char *out, size_t room)
+void sqlstate_describe(struct db_failure *failure, const char *sqlstate, const char *format, ...)
 {
-    size_t len = strcspn(message, "\n");
+    char *message = failure->message;
+    size_t len;
+    va_list args;
 
-    if (sqlstate == NULL)
-        sqlstate = "-----";
-    if (strncmp(sqlstate, "22", 2) == 0)
-        len = before_value(message, len);
-    snprintf(out, room, "%s %.*s", sqlstate, (int)len, message);
-    cut_to_character(out);
+    va_start(args, format);
+    vsnprintf(message, MESSAGE_MAX + 1, format, args);
+    va_end(args);
+    snprintf(failure->sqlstate, sizeof(failure->sqlstate), "%s", sqlstate != NULL ? sqlstate : "");
+    len = strcspn(message, "\n");
+    message[strncmp(failure->sqlstate, "22", 2) == 0 ? before_value(message, len) : len] = '\0';
+    cut_to_character(message);
+    snprintf(failure->record, sizeof(failure->record), "%s %.*s",
+             failure->sqlstate[0] != '\0' ? failure->sqlstate : "-----", MESSAGE_MAX, message);
+    failure->detail[0] = '\0';
 }
 
 bool sqlstate_in_handler(const char *context)
@@ -128,35 +137,34 @@ static void add_identifier(struct buf *out, const char *name)
     buf_text(out, "\"");
 }
 
-void sqlstate_add_grant(const char *role, char *error, size_t room)
+void sqlstate_add_grant(struct db_failure *failure, const char *role)
 {
     static const char rows_note[] = " you can leave out what the handler does not need";
     static const struct {
         const char *denial, *privileges, *note;
     } grants[] = {
-        {"42501 permission denied for table ", "SELECT, INSERT, UPDATE, DELETE ON", rows_note},
-        {"42501 permission denied for view ", "SELECT, INSERT, UPDATE, DELETE ON", rows_note},
-        {"42501 permission denied for foreign table ", "SELECT, INSERT, UPDATE, DELETE ON",
-         rows_note},
-        {"42501 permission denied for materialized view ", "SELECT ON", ""},
-        {"42501 permission denied for sequence ", "USAGE ON SEQUENCE", ""},
-        {"42501 permission denied for schema ", "USAGE ON SCHEMA", ""},
-        {"42501 permission denied for function ", "EXECUTE ON FUNCTION", ""},
-        {"42501 permission denied for procedure ", "EXECUTE ON PROCEDURE", ""},
+        {"permission denied for table ", "SELECT, INSERT, UPDATE, DELETE ON", rows_note},
+        {"permission denied for view ", "SELECT, INSERT, UPDATE, DELETE ON", rows_note},
+        {"permission denied for foreign table ", "SELECT, INSERT, UPDATE, DELETE ON", rows_note},
+        {"permission denied for materialized view ", "SELECT ON", ""},
+        {"permission denied for sequence ", "USAGE ON SEQUENCE", ""},
+        {"permission denied for schema ", "USAGE ON SCHEMA", ""},
+        {"permission denied for function ", "EXECUTE ON FUNCTION", ""},
+        {"permission denied for procedure ", "EXECUTE ON PROCEDURE", ""},
     };
     struct buf text;
 
-    buf_init(&text, room - 1);
+    buf_init(&text, DB_ERROR_MAX - 1);
     for (size_t i = 0; role != NULL && i < ARRAY_LEN(grants); i++) {
-        if (strncmp(error, grants[i].denial, strlen(grants[i].denial)) != 0)
+        if (strncmp(failure->message, grants[i].denial, strlen(grants[i].denial)) != 0)
             continue;
-        buf_format(&text, "%s: as its owner, run GRANT %s ", error, grants[i].privileges);
-        add_identifier(&text, error + strlen(grants[i].denial));
+        buf_format(&text, "%s: as its owner, run GRANT %s ", failure->record, grants[i].privileges);
+        add_identifier(&text, failure->message + strlen(grants[i].denial));
         buf_text(&text, " TO ");
         add_identifier(&text, role);
         buf_format(&text, ";%s", grants[i].note);
     }
     if (text.len > 0 && !buf_failed(&text))
-        snprintf(error, room, "%s", text.data);
+        snprintf(failure->record, DB_ERROR_MAX, "%s", text.data);
     buf_release(&text);
 }

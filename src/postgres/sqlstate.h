@@ -4,6 +4,7 @@
 #define HOOKONCE_SQLSTATE_H
 
 #include "common/status.h"
+#include "postgres/db.h"
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -14,16 +15,18 @@ enum status sqlstate_classify(const char *sqlstate);
  * becomes "FATAL:  why". Returns false, and an empty state, when the message has no SQLSTATE. */
 bool sqlstate_take(char *message, char state[6]);
 
-/* Writes "SQLSTATE MESSAGE" to out, cut to room. Messages of class 22 quote the value that did not
- * fit, which may be payload: such a message is cut before the value. */
-void sqlstate_describe(const char *sqlstate, const char *message, char *out, size_t room);
+/* Sets a failure, from the first line of the message. sqlstate may be NULL or "". Messages of class
+ * 22 quote the value that did not fit, which may be payload: such a message is cut before the
+ * value. */
+void sqlstate_describe(struct db_failure *failure, const char *sqlstate, const char *format, ...)
+    PRINTF_LIKE(3, 4);
 
 /* Returns whether an error's CONTEXT, which may be NULL, shows that it arose in a user's code: a
  * bound function or a trigger. */
 bool sqlstate_in_handler(const char *context);
 
-/* Appends the GRANT that the role needs to an error of sqlstate_describe, if that denies access to
+/* Appends the GRANT that the role needs to the record of a failure, if that denies access to
  * an object. Only the message names the object, so one in another language is left as it is. */
-void sqlstate_add_grant(const char *role, char *error, size_t room);
+void sqlstate_add_grant(struct db_failure *failure, const char *role);
 
 #endif

@@ -76,7 +76,7 @@ void reconcile_wait(struct reconcile *r, int ms)
 
     while ((left = clock_left(until)) > 0 && !stop_requested()) {
         r->progress(r->to, r);
-        (void)!stop_wait(-1, left < 1000 ? left : 1000);
+        stop_wait(-1, left < 1000 ? left : 1000);
     }
 }
 

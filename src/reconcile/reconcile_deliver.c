@@ -74,7 +74,7 @@ void reconcile_deliver(struct reconcile *r, const struct provider_event *event)
         r->done++;
     } else {
         r->failed++;
-        (void)!write(STDERR_FILENO, line, strlen(line));
+        fputs(line, stderr);
     }
     r->report(r->to, event->id, event->type,
               reply.status == ST_OK ? reply.outcome : status_word(reply.status));

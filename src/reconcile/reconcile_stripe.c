@@ -411,7 +411,7 @@ static enum status not_stored(struct reconcile *r, enum status status)
 {
     const char *error = db_error(r->db);
 
-    if (strncmp(error, "42501 ", 6) != 0)
+    if (!db_failed_with(r->db, SQLSTATE_NO_PRIVILEGE))
         return reconcile_fail(r, status, "%s", error);
     return reconcile_fail(
         r, status,

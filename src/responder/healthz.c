@@ -95,7 +95,7 @@ enum status healthz_check(struct site *site, struct request *r)
     status = ping_database(site, spools ? PING_WITH_SPOOL_MS : PING_MS);
     if (status == ST_OK && unproven)
         create_marker(marker);
-    r->db_error = db_error(site->db);
+    r->db_error = db_failure(site->db)->record;
     r->reply->outcome = status == ST_OK ? "healthy" : "spooling";
     if (status == ST_OK || spools)
         return ST_OK;

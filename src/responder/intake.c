@@ -286,9 +286,10 @@ static bool has_credential(struct request *r)
 
     if (header != NULL && strcasecmp(header, "Authorization") != 0)
         return scheme_header_arrived(scheme, r->http);
-    if (has_content(scheme, r->http) && read_small_body(r))
-        (void)!scheme_verify(&r->endpoint->policy, r->http, &r->body, clock_wall(), &facts,
-                             &r->verified);
+    if (has_content(scheme, r->http) && read_small_body(r) &&
+        scheme_verify(&r->endpoint->policy, r->http, &r->body, clock_wall(), &facts,
+                      &r->verified) == ST_NOMEM)
+        return false;
     return facts.secret > 0;
 }
 

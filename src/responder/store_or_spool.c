@@ -41,7 +41,7 @@ static bool outage_continues(const struct spool *spool, struct db *db, struct re
         return false;
     }
     spool_mark(spool, SPOOL_OUTAGE);
-    r->db_error = db_error(db);
+    r->db_error = db_failure(db)->record;
     return true;
 }
 

@@ -269,8 +269,8 @@ void breaker_leave(struct breaker *b, enum status status, const char *handler_er
     if (failure.fault == CIRCUIT_HANDLER)
         failure.status = ST_DB_TIMEOUT;
     failure.at = background ? 0 : pool_now();
-    snprintf(failure.error, sizeof(failure.error), "%s",
-             failure.fault == CIRCUIT_HANDLER ? handler_error : db_error(b->site->db));
+    snprintf(failure.error, sizeof(failure.error), "%.*s", (int)sizeof(failure.error) - 1,
+             failure.fault == CIRCUIT_HANDLER ? handler_error : db_failure(b->site->db)->record);
     b->site->wary_until = clock_ms() + CIRCUIT_FAILURE_MS;
     record_failure(b, &failure);
 }

@@ -58,7 +58,7 @@ void site_flush(const struct sites *sites, struct site *site, bool use_database)
 {
     outdated_clear(&site->outdated);
     if (site->db != NULL && use_database)
-        (void)!site_write_outdated(site);
+        site_write_outdated(site);
     if (site->db != NULL && sites->persistent && use_database &&
         (site->own || site->counts.responses.count > 0))
         use_database = site_write_counts(site, site->own ? COUNTS_EXITING : COUNTS_ON_DEMAND);

@@ -48,7 +48,7 @@ void site_close(struct site *site);
 /* Writes a site's response counts. Returns false if its circuit breaker denies that for now. */
 bool site_write_counts(struct site *site, enum counts_owner owner) MUST_CHECK;
 /* The same for the report of an outdated configuration, if it is due. */
-bool site_write_outdated(struct site *site) MUST_CHECK;
+bool site_write_outdated(struct site *site);
 /* Forgets that a changed configuration could not be used. */
 void site_forget_rejected(struct site *site);
 /* Saves and releases a site's response counts, before the site is closed. Without use_database,

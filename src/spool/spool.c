@@ -257,8 +257,15 @@ static int open_cache(const struct spool *s)
     int fd = openat(s->fd, "usage", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 
     if (fd >= 0)
-        (void)!spool_lock(fd, LOCK_MS);
+        spool_lock(fd, LOCK_MS);
     return fd;
+}
+
+/* A cache that cannot be written is removed, so that the next process counts again. */
+static void save_cache(const struct spool *s, int fd, const struct usage_cache *cache)
+{
+    if (pwrite(fd, cache, sizeof(*cache), 0) != (ssize_t)sizeof(*cache))
+        unlinkat(s->fd, "usage", 0);
 }
 
 static bool load_cache(struct spool *s, int fd, struct usage_cache *cache)
@@ -271,7 +278,7 @@ static bool load_cache(struct spool *s, int fd, struct usage_cache *cache)
     cache->counted = now;
     if (!spool_measure(s, &cache->usage))
         return false;
-    (void)!pwrite(fd, cache, sizeof(*cache), 0);
+    save_cache(s, fd, cache);
     return true;
 }
 
@@ -289,7 +296,7 @@ static bool enter_within_quotas(struct spool *s, const char *name, size_t bytes)
     if (good && name != NULL) {
         cache.usage.files++;
         cache.usage.bytes += (int64_t)bytes;
-        (void)!pwrite(fd, &cache, sizeof(cache), 0);
+        save_cache(s, fd, &cache);
         good = renameat(s->dirs[SPOOL_TMP], name, s->dirs[SPOOL_NEW], name) == 0 ||
                spool_fail(s, errno, "cannot rename a file");
     }
@@ -307,7 +314,8 @@ void spool_forget_usage(const struct spool *s)
     int fd = open_cache(s);
 
     if (fd >= 0) {
-        (void)!ftruncate(fd, 0);
+        if (ftruncate(fd, 0) != 0)
+            unlinkat(s->fd, "usage", 0);
         close(fd);
     }
 }

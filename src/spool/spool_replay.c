@@ -76,8 +76,8 @@ static enum status handle_failure(struct pass *p, const struct spool_entry *entr
     enum status status;
 
     snprintf(why, sizeof(why), "%s",
-             status_of_database(failure) ? db_error(p->db) : status_text(failure));
-    if (db_disk_full(why))
+             status_of_database(failure) ? db_failure(p->db)->record : status_text(failure));
+    if (status_of_database(failure) && db_failed_with(p->db, SQLSTATE_DISK_FULL))
         spool_mark(&p->spool, SPOOL_NO_SPACE);
     else
         spool_unmark(&p->spool, SPOOL_NO_SPACE);
@@ -107,7 +107,7 @@ static void log_replayed(const struct pass *p, const struct spool_record *record
     db_until(p->db, clock_ms() + QUERY_MS);
     if (request_describe(r, add_key, &keys) != ST_OK || db_ready(p->db) != ST_OK ||
         spool_db_note_arrival(p->db, r->endpoint, keys.data, record->arrived_us) != ST_OK)
-        log_text(&line, "history", db_error(p->db));
+        log_text(&line, "history", db_failure(p->db)->record);
     line.level = LOG_NOTICE;
     log_end(&line);
     buf_release(&keys);
@@ -278,7 +278,7 @@ static void collect_due(void *self, const struct spool_entry *entry)
 static void sweep_abandoned(void *spool, const struct spool_entry *entry)
 {
     if (is_due(entry))
-        (void)!spool_remove(spool, entry);
+        spool_remove(spool, entry);
 }
 
 static enum status replay_locked(struct pass *p)
@@ -316,7 +316,7 @@ static enum status run_pass(struct pass *p)
         status = replay_locked(p);
     if (status != ST_OK && p->state->failures == 0)
         log_say("spool %s: cannot replay: %s", p->conf->spool.path,
-                status == ST_IO ? s->error : db_error_text(p->db));
+                status == ST_IO ? s->error : db_error(p->db));
     if (p->needs_report && db_connected(p->db))
         report_depth(p);
     spool_close(s);
@@ -349,7 +349,7 @@ bool spool_replay_pending(const struct conf *conf)
         spool_marker_age(&p.spool, SPOOL_OUTAGE) >= SPOOL_OUTAGE_MS) {
         any = report_is_due(&p);
         for (enum spool_dir dir = 0; dir < SPOOL_DIRS && !any; dir++)
-            (void)!spool_scan(&p.spool, dir, note_due, &any);
+            spool_scan(&p.spool, dir, note_due, &any);
     }
     spool_close(&p.spool);
     return any;

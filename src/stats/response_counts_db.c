@@ -307,7 +307,7 @@ enum status response_counts_write(struct response_counts *counts, const struct c
         record_list_release(&counts->rejections);
     }
     if (status != ST_OK && status != counts->write_status)
-        log_say("cannot record response counts: %s: %s", status_text(status), db_error_text(db));
+        log_say("cannot record response counts: %s: %s", status_text(status), db_error(db));
     counts->write_status = status;
     counts->write_failures = status == ST_OK ? 0 : counts->write_failures + 1;
     counts->written_at = clock_ms();

@@ -183,8 +183,8 @@ static void merge_file(int fd, struct header *header, struct response_counts *co
 }
 
 /* Replaces the file's content. On a full disk the file is emptied, because the next process could
- * not tell that it is incomplete. */
-static void save(int fd, struct header *header, const struct response_counts *from)
+ * not tell that it is incomplete. Returns whether it is complete. */
+static bool save(int fd, struct header *header, const struct response_counts *from)
 {
     bool whole;
 
@@ -197,7 +197,7 @@ static void save(int fd, struct header *header, const struct response_counts *fr
             write_list(fd, &from->failed_events, sizeof(struct failed_event)) &&
             write_list(fd, &from->durations, sizeof(struct duration_bucket)) &&
             write_list(fd, &from->rejections, sizeof(struct rejection));
-    (void)!ftruncate(fd, whole ? lseek(fd, 0, SEEK_CUR) : 0);
+    return ftruncate(fd, whole ? lseek(fd, 0, SEEK_CUR) : 0) == 0 && whole;
 }
 
 /* Returns whether the counts show something that a health check should see soon: a rejected, failed
@@ -345,7 +345,7 @@ void response_counts_share(struct response_counts *counts, const struct conf *co
         visit_file(&v, counts, db);
     response_counts_release(counts);
     if (v.holds_timer)
-        (void)!detach_run(run_timer, &v, -1, TIMER_LIFE_SECONDS);
+        detach_run(run_timer, &v, -1, TIMER_LIFE_SECONDS);
 }
 
 void response_counts_flush(const struct conf *conf, struct db *db)

@@ -302,16 +302,16 @@ static void record_failure(struct db *db, const struct claim_policy *policy,
     if (db_ready(db) != ST_OK)
         return;
     if (was_last)
-        (void)!commit(db, &policy->limits,
-                      SQL(claim_dead_letter, .receipt_claim = bind_claim(claims, i),
-                          .error = TEXT(result->error)),
-                      &reviews);
+        commit(db, &policy->limits,
+               SQL(claim_dead_letter, .receipt_claim = bind_claim(claims, i),
+                   .error = TEXT(result->error)),
+               &reviews);
     else
-        (void)!commit(db, &policy->limits,
-                      SQL(claim_retry_later, .receipt_claim = bind_claim(claims, i),
-                          .error = TEXT(result->error),
-                          .backoff_us = INT(receive_backoff_us(claim_attempts(claims, i)))),
-                      &reviews);
+        commit(db, &policy->limits,
+               SQL(claim_retry_later, .receipt_claim = bind_claim(claims, i),
+                   .error = TEXT(result->error),
+                   .backoff_us = INT(receive_backoff_us(claim_attempts(claims, i)))),
+               &reviews);
     result->dead_lettered = reviews > 0;
 }
 
@@ -325,7 +325,7 @@ enum status process_claimed(struct db *db, const struct claim_policy *policy,
     if (status == ST_OK)
         return ST_OK;
     snprintf(result->error, sizeof(result->error), "%s",
-             db_error(db)[0] != '\0' ? db_error(db) : status_text(status));
+             db_failure(db)->record[0] != '\0' ? db_failure(db)->record : status_text(status));
     record_failure(db, policy, claims, i, result);
     return status;
 }
@@ -410,7 +410,7 @@ static void commit_batch(struct db *db, struct batch_item *batch, int count, boo
         qsort(order, (size_t)count, sizeof(struct batch_item *), compare_items);
     for (int i = 0; i < count; i++)
         items[i] = &order[i]->item;
-    (void)!pipeline_commit(db, &batch_limits, items, count, shares_commit, &committed);
+    pipeline_commit(db, &batch_limits, items, count, shares_commit, &committed);
     db_until(db, deadline);
 }
 

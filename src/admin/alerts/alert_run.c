@@ -63,7 +63,7 @@ static void measure(struct run *r, struct db *db)
     if (status == ST_OK)
         health_load(r->health, db, r->conf);
     else
-        health_fail(r->health, r->conf, status, db_error(db));
+        health_fail(r->health, r->conf, status, db_failure(db)->sqlstate, db_error(db));
 }
 
 static enum status load_findings(struct run *r, const char *conf_error)
@@ -77,7 +77,7 @@ static enum status load_findings(struct run *r, const char *conf_error)
     struct db *db = conf_error == NULL ? conf_session(r->conf, NULL) : NULL;
 
     if (conf_error != NULL)
-        health_fail(r->health, NULL, ST_CONF, conf_error);
+        health_fail(r->health, NULL, ST_CONF, "", conf_error);
     else if (db != NULL)
         measure(r, db);
     else
@@ -192,7 +192,7 @@ static void run_silently(void *conf)
 
     log_to(drop_line, NULL);
     health_init(&health);
-    (void)!alerts_run(*(const struct conf **)conf, NULL, &health, &errors);
+    alerts_run(*(const struct conf **)conf, NULL, &health, &errors);
 }
 
 /* Anyone can request healthz, so nothing runs without the throttle. */

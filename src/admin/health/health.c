@@ -216,6 +216,7 @@ static void explain_missing_tables(struct health *h, struct db *db)
  * error. */
 static void explain_failure(struct health *h, struct db *db, enum status failure, bool server_runs)
 {
+    const struct db_failure cause = *db_failure(db); /* the queries below may fail too */
     char error[DB_ERROR_MAX];
 
     snprintf(error, sizeof(error), "%s", db_error(db));
@@ -226,15 +227,15 @@ static void explain_failure(struct health *h, struct db *db, enum status failure
     h->slow = failure == ST_DB_TIMEOUT && server_runs;
     db_require_schema(db, false);
     if (failure == ST_DB_SCHEMA || failure == ST_DB_SQL || failure == ST_DB_SCHEMA_OLD)
-        (void)!evaluate_obstacles(h, db);
+        evaluate_obstacles(h, db);
     if (h->findings.count == 0 && failure == ST_DB_SCHEMA && !diagnose_has_inbox(db))
         explain_missing_tables(h, db);
     if (h->findings.count == 0 && (failure == ST_DB_SCHEMA || failure == ST_DB_SQL))
-        (void)!evaluate_integrity(h, db);
+        evaluate_integrity(h, db);
     if (findings_find(&h->findings, FINDING_SCHEMA_UNUSABLE, NULL) == NULL)
-        evaluate_failure(h, error);
+        evaluate_failure(h, cause.sqlstate, error);
     if (failure == ST_DB_SCHEMA)
-        (void)!evaluate_hazards(h, db);
+        evaluate_hazards(h, db);
     db_require_schema(db, true);
     evaluate_host(h);
 }
@@ -261,10 +262,10 @@ enum status health_load(struct health *health, struct db *db, const struct conf 
 }
 
 void health_fail(struct health *health, const struct conf *conf, enum status failure,
-                 const char *error)
+                 const char *sqlstate, const char *error)
 {
     begin_failure(health, conf, failure);
-    evaluate_failure(health, error);
+    evaluate_failure(health, sqlstate, error);
     evaluate_host(health);
 }
 

@@ -16,23 +16,23 @@
 enum { RESTART_SECONDS = 15 }; /* a process that is absent for less may be restarting */
 
 /* Returns advice for a failed connection, by SQLSTATE or by status; NULL if there is none. */
-static const char *connection_advice(enum status failure, const char *error)
+static const char *connection_advice(enum status failure, const char *sqlstate)
 {
     const struct {
         const char *sqlstate;
         enum status status;
         const char *advice;
     } table[] = {
-        {DB_SQLSTATE_SETTINGS " ", ST_OK,
+        {SQLSTATE_SETTINGS, ST_OK,
          "correct the database setting or its files: see \"Hosted databases\" in the database guide"},
-        {"28P01 ", ST_OK, "correct the password in the database setting"},
-        {"28000 ", ST_OK,
+        {"28P01", ST_OK, "correct the password in the database setting"},
+        {"28000", ST_OK,
          ADVICE("create the role with sudo hookonce setup, or correct it in the database setting",
                 "create the role, or correct it in the database setting")},
-        {"3D000 ", ST_OK,
+        {"3D000", ST_OK,
          ADVICE("create the database with sudo hookonce setup, or correct its name",
                 "create the database, or correct its name")},
-        {"53100 ", ST_OK, DB_DISK_FULL_ADVICE},
+        {SQLSTATE_DISK_FULL, ST_OK, DB_DISK_FULL_ADVICE},
         {NULL, ST_DB_CHARSET,
          ADVICE("create a UTF8 database: createdb -E UTF8 -T template0 NAME",
                 "create a UTF8 database")},
@@ -40,10 +40,8 @@ static const char *connection_advice(enum status failure, const char *error)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(table); i++) {
-        const char *sqlstate = table[i].sqlstate;
-
-        if (sqlstate != NULL ? strncmp(error, sqlstate, strlen(sqlstate)) == 0
-                             : table[i].status == failure)
+        if (table[i].sqlstate != NULL ? strcmp(table[i].sqlstate, sqlstate) == 0
+                                      : table[i].status == failure)
             return table[i].advice;
     }
     return NULL;
@@ -72,7 +70,7 @@ static void add_outdated_schema(struct health *h, enum severity severity)
                      advice);
 }
 
-void evaluate_failure(struct health *h, const char *error)
+void evaluate_failure(struct health *h, const char *sqlstate, const char *error)
 {
     struct finding f = {.severity = SEVERITY_CRITICAL, .subject = "database"};
 
@@ -90,10 +88,9 @@ void evaluate_failure(struct health *h, const char *error)
         return;
     }
     f.code = h->failure == ST_DB_SCHEMA ? FINDING_SCHEMA_UNUSABLE : FINDING_DATABASE_UNAVAILABLE;
-    f.advice = connection_advice(h->failure, error);
-    error += strspn(error, "- "); /* the placeholder for a missing SQLSTATE */
+    f.advice = connection_advice(h->failure, sqlstate);
     findings_add(&h->findings, &f, "%s%s%s",
-                 db_disk_full(error) ? DB_DISK_FULL : status_text(h->failure),
+                 strcmp(sqlstate, SQLSTATE_DISK_FULL) == 0 ? DB_DISK_FULL : status_text(h->failure),
                  error[0] != '\0' ? ": " : "", error);
 }
 

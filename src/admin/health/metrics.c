@@ -340,7 +340,7 @@ enum status metrics_add(struct db *db, const struct health *health, struct buf *
     health_init(&failed);
     failed.slow = status == ST_DB_TIMEOUT;
     if (status != ST_OK)
-        health_fail(&failed, health->conf, status, db_error(db));
+        health_fail(&failed, health->conf, status, db_failure(db)->sqlstate, db_error(db));
     add_state(out, status == ST_OK ? health : &failed);
     health_release(&failed);
     return status == ST_OK ? buf_status(out, ST_NOMEM) : status;

@@ -56,16 +56,16 @@ enum severity severity_of_reviews(const struct health *h);
 bool sink_is_stopped(const struct health *h, const char *name);
 
 /* Adds the finding that explains h->failure. */
-void evaluate_failure(struct health *h, const char *error);
+void evaluate_failure(struct health *h, const char *sqlstate, const char *error);
 /* Adds the findings that need no database: about the configuration, archive, alerts and spools. */
 void evaluate_host(struct health *h);
 
 /* The rules of integrity.c, which run outside the transaction. evaluate_obstacles is the first of
  * them, and needs the schema gate off. */
-enum status evaluate_integrity(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_obstacles(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_integrity(struct health *h, struct db *db);
+enum status evaluate_obstacles(struct health *h, struct db *db);
 /* Reads only the catalogue, so it needs no privileges. Runs outside the transaction. */
-enum status evaluate_hazards(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_hazards(struct health *h, struct db *db);
 
 /* The rules of each file. */
 enum status evaluate_installation(struct health *h, struct db *db) MUST_CHECK;

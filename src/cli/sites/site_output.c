@@ -104,15 +104,14 @@ static bool is_repeated(struct site_schedule *s, const char *text)
 /* Drops the line if stderr is full, as log.h does: a blocked log must not stop the sites. */
 static void write_line(const char *name, int level, const char *text)
 {
-    struct pollfd log = {STDERR_FILENO, POLLOUT, 0};
     char escaped[SITE_LINE_MAX + 1], line[3 * SITE_LINE_MAX];
     int len;
 
     log_escape(escaped, sizeof(escaped), name, strlen(name));
     len = snprintf(line, sizeof(line), "%shookonce: site=\"%s\" %s\n", log_mark(level), escaped,
                    text);
-    if (len > 0 && poll(&log, 1, 0) == 1 && (log.revents & POLLOUT) != 0)
-        (void)!write(STDERR_FILENO, line, strlen(line));
+    if (len > 0)
+        log_try_stderr(line);
     explicit_bzero(line, sizeof(line));
 }
 

@@ -119,9 +119,9 @@ struct report {
     int status, skipped, worked, more, next_ms, moved;
 };
 
-static void send_report(const struct report *report)
+static bool send_report(const struct report *report)
 {
-    (void)!write(REPORT_FD, report, sizeof(*report));
+    return write(REPORT_FD, report, sizeof(*report)) == (ssize_t)sizeof(*report);
 }
 
 void site_progress(enum site_phase phase, int limit_ms)
@@ -201,7 +201,7 @@ void site_process_prepare(void)
     gid_t group;
     int count = 1;
 
-    (void)!db_readable("dbname=postgres", why);
+    db_readable("dbname=postgres", why);
     (void)getpwuid((uid_t)-2); /* a miss loads every module of the name service */
     (void)getgrouplist("root", 0, &group, &count);
 }

@@ -161,7 +161,8 @@ static void site_pool_wait(struct site_pool *pool, int fd, int ms)
     if (poll(fds, (nfds_t)count + 2, ms) < 0)
         return;
     if (fds[count].revents != 0)
-        (void)!read(pool->signal_fd, &info, sizeof(info));
+        while (read(pool->signal_fd, &info, sizeof(info)) > 0)
+            continue;
     for (int i = 0; i < count; i++) {
         if (fds[i].revents != 0)
             site_process_read(&pool->of[i / SITE_PIPES], i % SITE_PIPES);
@@ -458,17 +459,18 @@ static bool make_absolute(const char *path, char out[PATH_MAX])
            PATH_MAX;
 }
 
+#define NO_SITES "%s has no sites: add a file NAME.conf"
+
 enum status sites_run(const struct site_plan *plan, struct site_list *list)
 {
     struct turns t = {.plan = *plan, .list = list, .next_scan = clock_ms() + SCAN_MS};
 
     if (!make_absolute(plan->directory, t.directory) || !site_list_scan(list, t.directory))
         return cmd_fail(ST_CONF, "%s cannot be read: %s", plan->directory, strerror(errno));
-    if (list->count == 0)
-        (void)cmd_fail(plan->repeat ? ST_OK : ST_CONF, "%s has no sites: add a file NAME.conf",
-                       plan->directory);
     if (list->count == 0 && !plan->repeat)
-        return ST_CONF;
+        return cmd_fail(ST_CONF, NO_SITES, plan->directory);
+    if (list->count == 0)
+        cmd_warn(NO_SITES, plan->directory);
     if (!site_pool_init(&t.pool, plan))
         return cmd_fail(ST_IO, "cannot start processes: %s", strerror(errno));
     fflush(stdout);

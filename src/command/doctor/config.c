@@ -149,7 +149,7 @@ struct conf *doctor_conf(struct doctor *d, const char *path)
         status = ST_CONF;
     }
     if (status != ST_OK) {
-        health_fail(&d->health, NULL, ST_CONF, error);
+        health_fail(&d->health, NULL, ST_CONF, "", error);
         conf_free(conf);
         return NULL;
     }

@@ -27,7 +27,7 @@ static bool check_server(struct doctor *d, struct db *db)
     enum status status = diagnose_server(db, &rows);
 
     if (status != ST_OK) {
-        health_fail(&d->health, d->plain_conf, status, db_error(db));
+        health_fail(&d->health, d->plain_conf, status, db_failure(db)->sqlstate, db_error(db));
         return false;
     }
     took = clock_ms() - began;
@@ -110,7 +110,8 @@ struct db *doctor_db(struct doctor *d, const struct conf *conf)
         status = db_ready(db);
     }
     if (status != ST_OK)
-        health_fail(&d->health, d->plain_conf, status, db == NULL ? "" : db_error(db));
+        health_fail(&d->health, d->plain_conf, status, db == NULL ? "" : db_failure(db)->sqlstate,
+                    db == NULL ? "" : db_error(db));
     else if (check_server(d, db)) {
         if (db_file_problem(db) != NULL)
             doctor_report(d, DOCTOR_NOTE, "database",

@@ -46,7 +46,7 @@ void doctor_report(struct doctor *d, enum doctor_result result, const char *chec
 
 void doctor_unchecked(struct doctor *d, const char *check, const struct db *db)
 {
-    doctor_report(d, DOCTOR_NOTE, check, "cannot be checked: %s", db_error_text(db));
+    doctor_report(d, DOCTOR_NOTE, check, "cannot be checked: %s", db_error(db));
 }
 
 static void report_finding(struct doctor *d, const struct finding *f)

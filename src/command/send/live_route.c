@@ -113,8 +113,10 @@ static enum status confirm(const struct command *c, const struct live_route *rou
     snprintf(risk, sizeof(risk),
              "this is the route of forward %s, which may apply the event twice: %s",
              route->sink->name, why);
-    if (terminal == NULL)
-        return cmd_fail(ST_OK, "warning: %s", risk);
+    if (terminal == NULL) {
+        cmd_warn("warning: %s", risk);
+        return ST_OK;
+    }
     fflush(stdout);
     fprintf(stderr, "hookonce: %s. Continue? [y/N] ", risk);
     return cmd_reads_yes(terminal) ? ST_OK : cmd_fail(ST_REFUSED, "nothing was sent");
@@ -137,9 +139,8 @@ enum status live_route_confirm(struct command *c, const struct live_route *route
     else if (!route->identity.confirmed || strcmp(route->url, route->sink->policy.url) != 0)
         status = confirm(c, route, "this URL has confirmed no mark for it");
     else
-        (void)cmd_fail(ST_OK,
-                       "forward %s has applied this event, so its mark makes the route skip it; to "
-                       "run it again, add --key with a new name",
-                       route->sink->name);
+        cmd_warn("forward %s has applied this event, so its mark makes the route skip it; to "
+                 "run it again, add --key with a new name",
+                 route->sink->name);
     return status == ST_OK ? live_route_record(c, route, real_key) : status;
 }

@@ -220,7 +220,7 @@ static void print_result_json(const struct test *test, bool passed, const char *
 static void explain_server(const struct trial *t, const char **said)
 {
     if (t->foreign != NULL && t->foreign != *said)
-        (void)cmd_fail(ST_OK, "%d: %s", t->code, t->foreign);
+        cmd_warn("%d: %s", t->code, t->foreign);
     *said = t->foreign;
 }
 

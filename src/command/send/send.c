@@ -101,8 +101,8 @@ static void open_live_route(struct command *c, const struct signer *signer, stru
     if (signer->endpoint != NULL)
         s->endpoint = tenant_endpoint(c->conf, signer->endpoint->name);
     if (cmd_db(c->conf, NULL, DB_SECONDS, &c->db) != ST_OK)
-        (void)cmd_fail(ST_OK, "warning: this is a forward's route, which may apply an event twice: "
-                              "without the database, each file gets a new key");
+        cmd_warn("warning: this is a forward's route, which may apply an event twice: "
+                 "without the database, each file gets a new key");
 }
 
 /* A file may hold an event that the inbox has. id gets the event's id. */

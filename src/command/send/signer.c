@@ -74,10 +74,9 @@ enum status signer_shape(struct signer *signer, const char *provider)
 static void suggest_sample(const char *provider, const char *endpoint)
 {
     if (sample_at(provider, 0) != NULL)
-        (void)cmd_fail(ST_OK,
-                       "to try a handler without a signature: hookonce trigger --print %s TYPE | "
-                       "hookonce handlers test --endpoint %s TYPE -",
-                       provider, endpoint != NULL ? endpoint : "NAME");
+        cmd_warn("to try a handler without a signature: hookonce trigger --print %s TYPE | "
+                 "hookonce handlers test --endpoint %s TYPE -",
+                 provider, endpoint != NULL ? endpoint : "NAME");
 }
 
 /* Reads the value of --secret: the secret itself, or file:PATH or env:NAME, which keep it out of
@@ -161,7 +160,7 @@ static enum status configured(struct signer *signer, const char *provider, const
         return status;
     e = choose_endpoint(signer->conf, provider, endpoint);
     if (e == NULL && endpoint != NULL)
-        return names_no_endpoint(ST_USAGE, signer->conf, endpoint);
+        return names_fail(ST_USAGE, NAMES_ENDPOINT, signer->conf, endpoint);
     if (e == NULL)
         return cmd_fail(ST_USAGE,
                         "the configuration has no endpoint of provider %s: add one, or "
@@ -452,23 +451,22 @@ static void explain_test(struct web_response *response, bool to_route)
 
     fflush(stdout);
     if (strcmp(outcome, outcome_word(OUTCOME_SPOOLED)) == 0) {
-        (void)cmd_fail(ST_OK, "the event waits in the spool until the database can store it%s%s",
-                       cause[0] != '\0' ? ": " : "", cause);
+        cmd_warn("the event waits in the spool until the database can store it%s%s",
+                 cause[0] != '\0' ? ": " : "", cause);
         return;
     }
     if (cause[0] != '\0')
-        (void)cmd_fail(ST_OK, "the event failed: %s", cause);
+        cmd_warn("the event failed: %s", cause);
     if (id[0] != '\0' && (failed || cause[0] != '\0'))
-        (void)cmd_fail(ST_OK, "see %s show %s, and %s causes", cmd_program(), id, cmd_program());
+        cmd_warn("see %s show %s, and %s causes", cmd_program(), id, cmd_program());
     else if (id[0] != '\0' && strcmp(outcome, outcome_word(OUTCOME_ACCEPTED)) == 0)
-        (void)cmd_fail(ST_OK, "the event is queued: see %s show %s for its result", cmd_program(),
-                       id);
+        cmd_warn("the event is queued: see %s show %s for its result", cmd_program(), id);
     else if (failed && !to_route)
         other = server_error_explain(response, PECULIAR_NOTHING);
     else if (failed && response->code >= 500)
         other = "the response does not name the error: see the log of the server or application";
     if (other != NULL)
-        (void)cmd_fail(ST_OK, "%s", other);
+        cmd_warn("%s", other);
 }
 
 void signer_warn_malformed(const char *path, const char *text, size_t len, bool must_be_json)
@@ -480,13 +478,11 @@ void signer_warn_malformed(const char *path, const char *text, size_t len, bool 
     if (!must_be_json && !is_meant_as_json(text, len))
         return;
     if (fault != NULL)
-        (void)cmd_fail(ST_OK, "%s %s, which receivers reject: save it as plain UTF-8", path, fault);
+        cmd_warn("%s %s, which receivers reject: save it as plain UTF-8", path, fault);
     else if (error.line > 0)
-        (void)cmd_fail(ST_OK, "%s is not valid JSON: line %zu, column %zu", path, error.line,
-                       error.column);
+        cmd_warn("%s is not valid JSON: line %zu, column %zu", path, error.line, error.column);
     else if (mark > 0)
-        (void)cmd_fail(
-            ST_OK,
+        cmd_warn(
             "%s begins with a byte order mark: hookonce accepts that, but an application may not",
             path);
 }

@@ -24,7 +24,7 @@ static enum status copy_sink(const struct conf *conf, const char *name, struct c
         *out = *s;
     }
     if (conf_sink(conf, name) == NULL)
-        return names_no_forward(ST_USAGE, conf, name);
+        return names_fail(ST_USAGE, NAMES_FORWARD, conf, name);
     if (out->forwarded == NULL || out->type != SINK_HTTP)
         return cmd_fail(ST_USAGE, "no forward with a URL is named %s: see hookonce config", name);
     return ST_OK;
@@ -44,10 +44,10 @@ static enum status choose_target(struct conf *conf, const struct stored_options 
         (target->forwarded == NULL || tenant_same_section(o->endpoint, target->forwarded->name))) {
         target->forwarded = tenant_endpoint(conf, o->endpoint);
         if (target->forwarded == NULL)
-            return names_no_endpoint(ST_USAGE, conf, o->endpoint);
+            return names_fail(ST_USAGE, NAMES_ENDPOINT, conf, o->endpoint);
     } else if (o->endpoint != NULL) {
-        (void)cmd_fail(ST_OK, "--endpoint is ignored: forward %s belongs to endpoint %s", o->sink,
-                       target->forwarded->name);
+        cmd_warn("--endpoint is ignored: forward %s belongs to endpoint %s", o->sink,
+                 target->forwarded->name);
     }
     return target->forwarded != NULL ? signer_check(target->forwarded) : ST_OK;
 }
@@ -120,9 +120,8 @@ static enum status check_event(const struct stored *stored)
     signed_request_release(&event);
     if (status == ST_OK && !resign_is_accepted(&e->policy) &&
         stored->target.policy.secrets.count == 0)
-        (void)cmd_fail(ST_OK,
-                       "events from %s cannot be re-signed, so the route may reject this one",
-                       e->policy.scheme->provider);
+        cmd_warn("events from %s cannot be re-signed, so the route may reject this one",
+                 e->policy.scheme->provider);
     return status;
 }
 

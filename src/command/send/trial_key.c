@@ -165,5 +165,5 @@ void trial_key_report(const struct trial_key *trial, const struct web_response *
     else if (response->code >= 400)
         verdict = "confirmed despite the error status: the route must roll back when it fails";
     fflush(stdout);
-    (void)cmd_fail(ST_OK, "%s", verdict);
+    cmd_warn("%s", verdict);
 }

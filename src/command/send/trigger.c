@@ -94,14 +94,11 @@ static enum status send(const struct trigger *t, const struct buf *body, bool fo
 
 static void warn_minimal(const struct trigger *t)
 {
-    (void)cmd_fail(
-        ST_OK,
-        "warning: there is no sample of %s for %s, so this event lacks the data of a real one",
-        t->type, t->provider);
+    cmd_warn("warning: there is no sample of %s for %s, so this event lacks the data of a real one",
+             t->type, t->provider);
     if (sample_at(t->provider, 0) != NULL)
-        (void)cmd_fail(ST_OK,
-                       "hookonce trigger %s lists the samples, and hookonce send posts a file",
-                       t->provider);
+        cmd_warn("hookonce trigger %s lists the samples, and hookonce send posts a file",
+                 t->provider);
 }
 
 /* Appends the id under which the endpoint would store the event, or nothing if it would not. */

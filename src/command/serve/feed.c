@@ -165,7 +165,7 @@ static char *lighttpd_message(char *line)
     int len = 0;
 
     line += strspn(line, "0123456789-:. ");
-    (void)!sscanf(line, "(%*[^)]) %n", &len);
+    sscanf(line, "(%*[^)]) %n", &len);
     return len > 0 ? line + len : NULL;
 }
 

@@ -132,7 +132,7 @@ static enum status configure(const struct command *c, struct serve *s, struct bu
     database_url(s->state.directory, private_url);
     status = c->config != NULL ? load_conf(s, c->config) : generate_conf(c, s, secret);
     if (status == ST_CONF && c->config != NULL && lacks_database(c->config))
-        (void)cmd_fail(ST_OK, "for the private PostgreSQL, write: database = %s", private_url);
+        cmd_warn("for the private PostgreSQL, write: database = %s", private_url);
     if (status != ST_OK)
         return status;
     s->is_private = strcmp(s->conf->database, private_url) == 0;

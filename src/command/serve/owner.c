@@ -179,12 +179,11 @@ static void print_how_to_adopt(const struct project *p)
 
     buf_init(&command, 4 * (size_t)PATH_MAX);
     text_shell_word(&command, file_of(p, PROJECT_FILE, path));
-    (void)cmd_fail(ST_OK,
-                   "%s has the events of %s%s. If they are this project's, stop serve and run: "
-                   "pwd -P >%s",
-                   p->state, p->directory[0] != '\0' ? p->directory : "hookonce 1.2.0",
-                   p->directory[0] != '\0' ? ", which no longer exists" : "",
-                   buf_failed(&command) ? path : command.data);
+    cmd_warn("%s has the events of %s%s. If they are this project's, stop serve and run: "
+             "pwd -P >%s",
+             p->state, p->directory[0] != '\0' ? p->directory : "hookonce 1.2.0",
+             p->directory[0] != '\0' ? ", which no longer exists" : "",
+             buf_failed(&command) ? path : command.data);
     buf_release(&command);
 }
 
@@ -314,8 +313,7 @@ static void print_notices(const struct project *chosen, const struct request *r)
     if (r->config != NULL)
         return;
     if (is_new && chosen->number > 1)
-        (void)cmd_fail(ST_OK, "%s is a new project, with its own events in %s", r->directory,
-                       chosen->state);
+        cmd_warn("%s is a new project, with its own events in %s", r->directory, chosen->state);
     for (struct project p = {0}; project_next(&p);) {
         if (p.number != chosen->number && (is_unowned(&p) || (is_new && is_abandoned(&p))))
             print_how_to_adopt(&p);

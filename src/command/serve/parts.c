@@ -79,9 +79,9 @@ static void handle_exit(struct parts *parts, struct part *part, int code)
     }
     feed_relay(&parts->feed); /* its last lines have the cause */
     parts->failed |= part->kind == PART_ESSENTIAL;
-    (void)cmd_fail(ST_OK, "%s exited with status %d: %s", part->name,
-                   WIFEXITED(code) ? WEXITSTATUS(code) : 128 + WTERMSIG(code),
-                   parts->failed ? "stopping" : "replacing it");
+    cmd_warn("%s exited with status %d: %s", part->name,
+             WIFEXITED(code) ? WEXITSTATUS(code) : 128 + WTERMSIG(code),
+             parts->failed ? "stopping" : "replacing it");
 }
 
 /* Reaps every child: the first process of a container inherits orphans. */
@@ -91,7 +91,8 @@ static void reap(struct parts *parts, bool stopping)
     pid_t pid;
     int code;
 
-    (void)!read(parts->exits_fd, &info, sizeof(info));
+    while (read(parts->exits_fd, &info, sizeof(info)) > 0)
+        continue;
     while ((pid = waitpid(-1, &code, WNOHANG)) > 0) {
         for (struct part *part = parts->all; part < parts->all + parts->count; part++) {
             if (part->pid != pid)
@@ -106,7 +107,7 @@ static void reap(struct parts *parts, bool stopping)
 
 bool parts_step(struct parts *parts, int timeout_ms)
 {
-    (void)!stop_wait(parts->wait_fd, timeout_ms);
+    stop_wait(parts->wait_fd, timeout_ms);
     reap(parts, stop_requested());
     if (parts->failed || stop_requested())
         return false;
@@ -130,7 +131,7 @@ static void await_end(struct parts *parts, const struct part *part, int64_t sign
 {
     if (ends_by(parts, part, signalled + STOP_NOTICE_MS))
         return;
-    (void)cmd_fail(ST_OK, "waiting up to a minute for %s to finish its work", part->name);
+    cmd_warn("waiting up to a minute for %s to finish its work", part->name);
     if (ends_by(parts, part, signalled + STOP_LIMIT_MS))
         return;
     kill(-part->pid, SIGKILL);

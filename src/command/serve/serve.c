@@ -54,10 +54,11 @@ static enum status migrate(struct serve *s)
     while (!s->migration->succeeded) {
         if (s->is_private && s->migration->failures > 0)
             return cmd_fail(ST_DB_SCHEMA, "could not migrate the database in %s", s->database.data);
-        if (clock_ms() > deadline)
-            return cmd_fail(ST_OK,
-                            "starting before the database is ready; the migration follows as "
-                            "soon as it is");
+        if (clock_ms() > deadline) {
+            cmd_warn("starting before the database is ready; the migration follows as "
+                     "soon as it is");
+            return ST_OK;
+        }
         if (!parts_step(&s->parts, START_POLL_MS))
             return ST_REFUSED;
     }

@@ -118,9 +118,8 @@ static enum status await_earlier_servers(struct state *state)
         if (errno != EWOULDBLOCK)
             return fail_on(path);
         if (polls == LOCK_QUIET_POLLS)
-            (void)cmd_fail(ST_OK, "waiting for an earlier run's servers to stop; they have %s open",
-                           path);
-        (void)!stop_wait(-1, LOCK_POLL_MS);
+            cmd_warn("waiting for an earlier run's servers to stop; they have %s open", path);
+        stop_wait(-1, LOCK_POLL_MS);
         if (stop_requested())
             return ST_REFUSED;
     }

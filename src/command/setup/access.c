@@ -75,7 +75,7 @@ static enum status connect_as_user(const struct setup *s)
                        "Copy the connection's files into /etc, make %s their owner, and name them "
                        "in the connection string, as in sslrootcert=/etc/hookonce.ca.pem or "
                        "passfile=/etc/hookonce.pgpass",
-                       s->user, db_error_text(db), s->user);
+                       s->user, db_error(db), s->user);
     db_free(db);
     return status;
 }

@@ -292,8 +292,9 @@ bool setup_has_dispatcher(const struct setup *s, const struct conf *conf)
     int64_t count = 0;
     struct db *db;
 
-    if (open_url(database_url(s, conf), conf->schema, &db, true) == ST_OK)
-        (void)!db_count(db, dispatchers_sql, NULL, &count);
+    if (open_url(database_url(s, conf), conf->schema, &db, true) != ST_OK ||
+        db_count(db, dispatchers_sql, NULL, &count) != ST_OK)
+        count = 0;
     db_free(db);
     return count > 0;
 }

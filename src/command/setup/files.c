@@ -131,7 +131,7 @@ static bool create_owned(const struct setup *s, const char *path, mode_t mode)
 
 static bool skip_spool(const char *path, const char *why)
 {
-    (void)cmd_fail(ST_OK, "no spool is configured: %s: %s", path, why);
+    cmd_warn("no spool is configured: %s: %s", path, why);
     return false;
 }
 
@@ -380,9 +380,11 @@ static enum status renew_secret(const struct setup *s, const struct conf_endpoin
     if (s->secret.len == 0)
         return ST_OK;
     secret_path(s, secret);
-    if (!conf_reads_secret(e, secret))
-        return cmd_fail(ST_OK, "to use the new secret, change the secret of the endpoint %s in %s",
-                        e->name, s->conf);
+    if (!conf_reads_secret(e, secret)) {
+        cmd_warn("to use the new secret, change the secret of the endpoint %s in %s", e->name,
+                 s->conf);
+        return ST_OK;
+    }
     return write_secret(s, secret, &new);
 }
 

@@ -642,7 +642,7 @@ static void list_endpoints(const struct command *c, const struct conf *conf)
 {
     if (conf != NULL && c->value[ENDPOINT] != NULL && !describes_endpoint(c) &&
         meant_endpoint(c, conf) == NULL)
-        (void)names_no_endpoint(ST_OK, conf, c->value[ENDPOINT]);
+        names_warn(NAMES_ENDPOINT, conf, c->value[ENDPOINT]);
 }
 
 static enum status check_start(const struct setup *s)

@@ -33,10 +33,9 @@ enum status setup_choose_schema(struct db *db, char chosen[SETUP_SCHEMA_MAX])
     if (db_rows_count(rows) > 0 && db_value(rows, 0, NAME) != NULL)
         snprintf(chosen, SETUP_SCHEMA_MAX, "%s", db_value(rows, 0, NAME));
     else if (db_rows_count(rows) > 0)
-        (void)cmd_fail(ST_OK,
-                       SHARED_WARNING "This role has no empty schema and may not create one. An "
-                                      "administrator can: %s",
-                       db_value(rows, 0, REMEDY));
+        cmd_warn(SHARED_WARNING "This role has no empty schema and may not create one. An "
+                                "administrator can: %s",
+                 db_value(rows, 0, REMEDY));
     db_rows_free(rows);
     return ST_OK;
 }
@@ -87,9 +86,8 @@ static void use_schema(struct command *c, const char *schema)
         db_set_schema(c->db, schema);
         setup_print_schema(&setup, schema);
     } else {
-        (void)cmd_fail(ST_OK,
-                       SHARED_WARNING "The dashboard cannot add schema = %s to the configuration",
-                       schema);
+        cmd_warn(SHARED_WARNING "The dashboard cannot add schema = %s to the configuration",
+                 schema);
     }
     free(path);
 }

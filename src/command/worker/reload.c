@@ -124,8 +124,8 @@ static const char *try_login(struct reload *r, struct reload_source *s, const st
         return s->error;
     }
     db_until(db, clock_ms() + LOGIN_MAX_MS);
-    (void)!db_transaction(db, &limits, "SELECT 1", NULL, &rows); /* for db_same_inbox */
-    db_rows_free(rows);
+    if (db_transaction(db, &limits, "SELECT 1", NULL, &rows) == ST_OK) /* for db_same_inbox */
+        db_rows_free(rows);
     r->next_db = db;
     return NULL;
 }
@@ -305,7 +305,7 @@ static void catch_up(struct reload *r)
     while (!reload_has_change(r) && !stop_requested() &&
            ((r->conf.next != NULL && r->conf.obstacle == NULL) ||
             (r->url.next != NULL && r->url.obstacle == NULL)))
-        (void)!stop_wait(-1, clock_left(r->next_check));
+        stop_wait(-1, clock_left(r->next_check));
     (void)reload_apply(r);
 }
 
@@ -317,10 +317,10 @@ static void wait_for_sinks(struct reload *r)
     log_say("nothing to send: waiting for a forward or another destination in %s",
             job->conf->source);
     if (job_is_sending(job))
-        (void)!job_send_messages(job); /* a daemon outlasts a failure of the database */
+        job_send_messages(job); /* a daemon outlasts a failure of the database */
     while (!stop_requested() && clock_left(job->until_ms) > 0 && !reload_has_change(r)) {
         db_close(job->db);
-        (void)!stop_wait(-1, CHECK_MS);
+        stop_wait(-1, CHECK_MS);
     }
 }
 

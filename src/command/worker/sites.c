@@ -171,7 +171,7 @@ static void linger(struct turn *t)
     if (t->phase != SITE_LINGERING)
         enter(t, SITE_LINGERING);
     if (pause > 0)
-        (void)!stop_wait(-1, pause);
+        stop_wait(-1, pause);
     t->woken = stop_wait(t->given->wake_fd, pause < QUEUE_POLL_MS ? QUEUE_POLL_MS - pause : 0);
 }
 

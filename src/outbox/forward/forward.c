@@ -76,7 +76,7 @@ enum status forward_prepare(struct db *db, struct attempt *list)
         if (status == ST_OK)
             prepare(a, rows, row++);
         else /* a lasting error must not stop the other sinks */
-            attempt_fail(a, "cannot read the event", db_error(db));
+            attempt_fail(a, "cannot read the event", db_failure(db)->record);
     }
     db_rows_free(rows);
     return ST_OK;

@@ -172,7 +172,7 @@ void sdk_notes_store(struct sdk_notes *notes, struct db *db, const struct conf_s
         status = store_confirms(notes, db, sink);
     if (status != ST_OK && !notes->warned)
         log_say("cannot record what the library of forward %s reports: %s: %s", sink->name,
-                status_text(status), db_error_text(db));
+                status_text(status), db_error(db));
     notes->warned = status != ST_OK;
     notes->next_store = clock_ms() + STORE_EACH_MS;
 }

@@ -200,7 +200,7 @@ static enum status reject(struct db *db, struct attempt *a, int max_attempts)
     enum status status;
 
     snprintf(text, sizeof(text), "%s, but hookonce's database refused to record that: %s",
-             attempt_is_delivered(a) ? "delivered" : "not delivered", db_error_text(db));
+             attempt_is_delivered(a) ? "delivered" : "not delivered", db_error(db));
     text_clean(error, sizeof(error), text, sizeof(error), 0);
     status = sink_queue_query(db,
                               SQL(sink_queue_reject, .message = INT(a->row),
@@ -240,7 +240,7 @@ static enum status record_alone(struct db *db, const struct outbox_policy *polic
     }
     if (a->record_alone_at == 0)
         log_say("the result of a delivery to %s cannot be recorded yet (%s): retrying",
-                a->sink->name, db_error_text(db));
+                a->sink->name, db_error(db));
     a->record_alone_at = clock_ms() + QUEUE_POLL_MS + (clock_ms() - began) * SLOW_PAUSE_FACTOR;
     return status;
 }
@@ -299,6 +299,6 @@ enum status sink_queue_hold(struct db *db, const struct attempt *a)
                 "hookonce outbox resume %s",
                 name, name);
     if (status == ST_DB_SQL) /* its result must still be recorded */
-        log_say("cannot hold %s %s: %s", conf_sink_noun(a->sink), name, db_error_text(db));
+        log_say("cannot hold %s %s: %s", conf_sink_noun(a->sink), name, db_error(db));
     return status == ST_DB_SQL ? ST_OK : status;
 }

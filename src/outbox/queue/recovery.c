@@ -14,7 +14,7 @@ static void report(const struct db *db, enum status status)
 {
     if (status != ST_OK)
         log_say("cannot look for signs of recovery, so retries keep their backoff: %s: %s",
-                status_text(status), db_error_text(db));
+                status_text(status), db_error(db));
 }
 
 static void act_on_sign(struct db *db, const char *destination)

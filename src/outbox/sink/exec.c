@@ -316,7 +316,8 @@ static bool reap(const struct watchdog *w)
     struct signalfd_siginfo info;
     pid_t pid;
 
-    (void)!read(w->sigchld_fd, &info, sizeof(info));
+    while (read(w->sigchld_fd, &info, sizeof(info)) > 0)
+        continue;
     do
         pid = waitpid(-1, &w->run->code, WNOHANG);
     while (pid > 0 && pid != w->shell);

@@ -14,7 +14,7 @@ enum { HOLD_NAME, HOLD_PAUSED, HOLD_GONE, HOLD_SINCE, HOLD_NOW, HOLD_SECONDS_LEF
 
 bool sink_state_request_privileges(const struct db *db)
 {
-    bool denied = strncmp(db_error(db), "42501 ", 6) == 0;
+    bool denied = db_failed_with(db, SQLSTATE_NO_PRIVILEGE);
 
     if (denied)
         log_say("the role lacks the privileges to dispatch: run db/roles.sql as the tables' owner");

@@ -108,9 +108,9 @@ static void add_text(const char *type, const char *body, size_t len, struct buf 
     const struct mark *mark = mark_of(body, len);
 
     if (mark != NULL)
-        (void)!transcode(mark->charset, body + mark->len, len - mark->len, text);
+        transcode(mark->charset, body + mark->len, len - mark->len, text);
     else
-        (void)!transcode(charset_of(type, body, len), body, len, text);
+        transcode(charset_of(type, body, len), body, len, text);
 }
 
 /* Appends the body as a string. Returns whether that has exactly the body's bytes. */

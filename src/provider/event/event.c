@@ -33,7 +33,8 @@ static enum status read_stripe_fields(const struct scheme *scheme, struct event 
         event->created = 0; /* in thin events, created is a string */
     if (field_text_at(event->doc, "account", EVENT_NAME_MAX, &event->account) == FIELD_BAD)
         event->unreadable = UNREADABLE_ACCOUNT;
-    (void)!field_text_at(event->doc, "context", EVENT_NAME_MAX, &event->context);
+    if (field_text_at(event->doc, "context", EVENT_NAME_MAX, &event->context) != FIELD_OK)
+        event->context = NULL;
     return jsondoc_status(event->doc);
 }
 

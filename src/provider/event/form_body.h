@@ -29,6 +29,6 @@ const char *form_body_value(const struct form *form, const struct form_field *fi
                             struct buf *out) MUST_CHECK;
 /* Appends all fields as a JSON object; a repeated name has an array. A file is an object with
  * filename, content_type, size and sha256. */
-const char *form_body_json(const struct form *form, struct buf *out) MUST_CHECK;
+const char *form_body_json(const struct form *form, struct buf *out);
 
 #endif

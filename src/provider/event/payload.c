@@ -346,7 +346,7 @@ static enum status read_form(const struct scheme *scheme, const char *content_ty
     } else if (status == ST_OK) {
         p->replaced |= p->unreadable != NULL;
         if (p->fields.len == 0)
-            (void)!form_body_json(&form, &p->fields);
+            form_body_json(&form, &p->fields);
     }
     form_release(&form);
     return buf_failed(&p->fields) ? ST_NOMEM : status;

@@ -103,7 +103,7 @@ static void request_object(const struct scheme_policy *policy, const struct reso
     call.url = url.data;
     call.headers = headers.data;
     if (web != NULL && !buf_failed(&url) && !buf_failed(&headers))
-        (void)!web_call(web, &call, response);
+        web_call(web, &call, response);
     buf_wipe(&headers);
     buf_release(&url);
     web_free(web);

@@ -34,7 +34,8 @@ static bool matches(struct scheme_policy policy, const char *url,
     struct verified *verified;
 
     policy.url = url;
-    (void)!scheme_verify(&policy, request, body, clock_wall(), &facts, &verified);
+    if (scheme_verify(&policy, request, body, clock_wall(), &facts, &verified) == ST_NOMEM)
+        facts.secret = 0;
     verified_free(verified);
     return facts.secret > 0;
 }

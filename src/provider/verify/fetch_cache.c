@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/digest.h"
+#include "common/log.h"
 #include "common/pem.h"
 #include "common/runtime_dir.h"
 
@@ -232,7 +233,8 @@ bool fetch_quota_take(uint64_t owner, int limit, int period_seconds)
         *quota = (struct quota){.owner = owner, .since = now};
     quota->used++;
     if (fd >= 0) {
-        (void)!pwrite(fd, quota, sizeof(*quota), offset);
+        if (pwrite(fd, quota, sizeof(*quota), offset) < 0)
+            log_say("cannot share the count of fetches: %s", strerror(errno));
         close(fd);
     }
     return quota->used <= limit;

@@ -100,7 +100,7 @@ static int pending_signal_and_work(int sig)
 
     stop_install();
     raise(sig);
-    (void)!stop_wait(fd, 10000);
+    stop_wait(fd, 10000);
     return stop_requested() ? 0 : 1;
 }
 
@@ -122,7 +122,7 @@ static int signal_while_waiting(int sig)
 
     stop_install();
     if (fork() == 0) {
-        (void)!stop_wait(-1, 100);
+        stop_wait(-1, 100);
         kill(parent, sig);
         _exit(0);
     }
@@ -169,7 +169,7 @@ static int stays_asked(int sig)
 
     stop_install();
     raise(sig);
-    (void)!stop_wait(-1, 1000);
+    stop_wait(-1, 1000);
     if (stop_wait(fd, 1000))
         return 1;
     return stop_requested() ? 0 : 2;

@@ -98,7 +98,7 @@ Test(db, session_survives_an_sql_error)
     test_run(db, "CREATE TABLE t (a int CHECK (a > 0))");
     for (int i = 0; i < 3; i++) {
         cr_expect_eq(run(db, "INSERT INTO t VALUES (-1)"), ST_DB_SQL);
-        cr_expect(strncmp(db_error(db), "23514 ", 6) == 0, "%s", db_error(db));
+        cr_expect(db_failed_with(db, "23514"), "%s", db_error(db));
         cr_expect_eq(run(db, "INSERT INTO t VALUES (1)"), ST_OK, "%s", db_error(db));
     }
     cr_expect_eq(test_number(db, "SELECT count(*) FROM t"), 3);
@@ -175,7 +175,7 @@ Test(db, time_limits_end_a_statement)
     test_run(db, "CREATE TABLE locked (a int)");
     test_run(holder, "BEGIN; LOCK TABLE locked");
     cr_expect_eq(run(db, "INSERT INTO locked VALUES (1)"), ST_DB_TIMEOUT);
-    cr_expect(strncmp(db_error(db), "55P03 ", 6) == 0, "%s", db_error(db));
+    cr_expect(db_failed_with(db, "55P03"), "%s", db_error(db));
     db_free(holder);
     db_free(db);
 }
@@ -265,7 +265,7 @@ Test(db, read_only_server_is_lost)
     struct db_rows *rows[2];
 
     cr_expect_eq(db_batch(db, &limits, both, 2, rows), ST_DB_LOST);
-    cr_expect(strncmp(db_error(db), "25006 ", 6) == 0, "%s", db_error(db));
+    cr_expect(db_failed_with(db, "25006"), "%s", db_error(db));
     cr_expect_null(db->conn);
     db_free(db);
 }
@@ -394,7 +394,7 @@ Test(db, first_error_stays)
     struct db *db = session_with("-c lock_timeout=0");
 
     cr_expect_eq(run(db, "SELECT pg_terminate_backend(pg_backend_pid())"), ST_DB_LOST);
-    cr_expect(strncmp(db_error(db), "57P01 ", 6) == 0, "%s", db_error(db));
+    cr_expect(db_failed_with(db, "57P01"), "%s", db_error(db));
     cr_expect_null(db->conn);
     db_free(db);
 }
@@ -409,7 +409,7 @@ Test(db, refusals)
     db = db_new(info);
     db_until(db, clock_ms() + TEST_BUDGET_MS);
     cr_expect_eq(db_ready(db), ST_DB_DENIED);
-    cr_expect(strncmp(db_error(db), "3D000 ", 6) == 0, "%s", db_error(db));
+    cr_expect(db_failed_with(db, "3D000"), "%s", db_error(db));
     cr_expect_not_null(strstr(db_error(db), "FATAL:  database \"not_there\" does not exist"));
     cr_expect_not(status_retry(ST_DB_DENIED));
     db_free(db);
@@ -499,7 +499,7 @@ Test(db, old_servers_are_refused)
     db->pq = &pq;
     db_until(db, clock_ms() + TEST_BUDGET_MS);
     cr_expect_eq(db_ready(db), ST_DB_OLD);
-    cr_expect_str_eq(db_error(db),
+    cr_expect_str_eq(db_failure(db)->record,
                      "----- the server is PostgreSQL 12.22; version 13 or later is required");
     db_free(db);
 }

@@ -81,11 +81,12 @@ Test(sqlstate, describes)
         {"22P02", "first line\nsecond: \"payload\"", "22P02 first line"},
         {"22012", "division by zero", "22012 division by zero"},
     };
-    char out[512];
+    struct db_failure out;
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        sqlstate_describe(cases[i].sqlstate, cases[i].message, out, sizeof(out));
-        cr_expect_str_eq(out, cases[i].told, "case %zu: %s", i, out);
+        sqlstate_describe(&out, cases[i].sqlstate, "%s", cases[i].message);
+        cr_expect_str_eq(out.record, cases[i].told, "case %zu: %s", i, out.record);
+        cr_expect_str_eq(out.message, strchr(cases[i].told, ' ') + 1, "case %zu", i);
     }
 }
 
@@ -101,22 +102,23 @@ Test(sqlstate, describes_without_a_quoted_value)
                   "4242424242\xc2\xab"},
         {"22008", "date/time field value out of range: \"4242424242\""},
     };
-    char out[512];
+    struct db_failure out;
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        sqlstate_describe(cases[i].sqlstate, cases[i].message, out, sizeof(out));
-        cr_expect_null(strstr(out, "4242"), "case %zu: %s", i, out);
-        cr_expect_eq(strncmp(out, cases[i].sqlstate, 5), 0, "case %zu: %s", i, out);
+        sqlstate_describe(&out, cases[i].sqlstate, "%s", cases[i].message);
+        cr_expect_null(strstr(out.record, "4242"), "case %zu: %s", i, out.record);
+        cr_expect_null(strstr(out.message, "4242"), "case %zu: %s", i, out.message);
+        cr_expect_str_eq(out.sqlstate, cases[i].sqlstate, "case %zu", i);
+        cr_expect_eq(strncmp(out.record, cases[i].sqlstate, 5), 0, "case %zu: %s", i, out.record);
     }
 }
 
 /* Guards that a long message is cut to the room there is. */
 Test(sqlstate, describes_within_room)
 {
-    char out[16];
+    struct db_failure out;
 
-    memset(out, '!', sizeof(out));
-    sqlstate_describe("42601", "a message that is longer", out, 12);
-    cr_expect_str_eq(out, "42601 a mes");
-    cr_expect_eq(out[12], '!');
+    sqlstate_describe(&out, "42601", "%600s", "");
+    cr_expect_eq(strlen(out.record), DB_ERROR_MAX - 1u);
+    cr_expect_str_eq(out.record + strlen("42601 "), out.message);
 }
