@@ -10,7 +10,7 @@ MUTANTS = {
          ["outbox/test_dispatch.py::Hands::test_in_hand"]),
     ),
     9: (
-        ("check-route accepts one effect of two events", [("src/command/check_route/checks.c", "if (has_effects(run, 2))", "if (run->added != 0)")],
+        ("check-route accepts one effect of two events", [("src/command/check_route/checks.c", "counted_both = has_effects(run, 2);", "counted_both = run->added != 0;")],
          ["forward/test_check_route.py::TwoEvents::test_an_effect_is_lost"]),
         ("trigger omits the headers that Shopify's SDK requires", [("src/command/send/sample.c", "if (!has_header(lines->data, line))", "if (has_header(lines->data, line))")],
          ["providers/test_trigger_requests.py::Requests::test_further_headers"]),

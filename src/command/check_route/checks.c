@@ -12,8 +12,9 @@ struct run {
     struct counter *counter;
     struct sdk_report sdk; /* the library, with the flags of all its responses */
     bool pair_unproven;
-    bool needs_order;
-    bool rolls_back; /* the forced rollback has held, so a burst changes nothing */
+    bool counted_both;    /* two simultaneous events have each had their effect */
+    bool needs_isolation; /* simultaneous events have left a wrong count */
+    bool rolls_back;      /* the forced rollback has held, so a burst changes nothing */
     int failures;
     long double unit; /* by which one event changes the count */
 
@@ -366,16 +367,21 @@ static enum status count_two_effects(struct run *run)
 /* Only the operator knows whether a forward's order names the row that the events share. */
 static void report_two_effects(struct run *run)
 {
-    run->needs_order = has_effects(run, 1);
-    if (has_effects(run, 2))
+    run->counted_both = has_effects(run, 2);
+    run->needs_isolation = has_effects(run, 1);
+    if (run->counted_both)
         say(run, HOLDS, "confirmed, 2 effects");
-    else if (run->needs_order && run->route->ordered)
+    else if (run->needs_isolation && run->route->concurrency == 1)
+        say(run, WARNS,
+            "the count changed by %+.12Lg instead of %+.12Lg, which the forward's concurrency = 1 prevents: before you raise it, set the forward's order to what the events share, such as the customer",
+            run->added, 2 * run->unit);
+    else if (run->needs_isolation && run->route->ordered)
         say(run, WARNS,
             "the count changed by %+.12Lg instead of %+.12Lg: check that the forward's order names what the events share, such as the customer",
             run->added, 2 * run->unit);
     else
         say(run, FAILS,
-            "the count changed by %+.12Lg instead of %+.12Lg, as when neither event sees the other's rows: set the forward's order to what they share, such as the customer",
+            "the count changed by %+.12Lg instead of %+.12Lg, as when neither event sees the other's rows: the forward must have concurrency = 1; to raise that, set the forward's order to what they share, such as the customer",
             run->added, 2 * run->unit);
 }
 
@@ -410,11 +416,12 @@ static bool is_declined(const struct reply *reply)
     return reply->code == 429 || reply->code == 503 || reply->code == 508;
 }
 
-/* The events are rolled back, so that the burst leaves no data behind. */
+/* The events are rolled back, so that the burst leaves no data behind. A forward that sends one
+ * event at a time never causes a burst, so nothing here fails it. */
 static enum status check_burst(struct run *run)
 {
     const struct reply *failure = NULL;
-    int size = run->route->concurrency, failed = 0, declined = 0;
+    int size = route_burst_size(run->route), failed = 0, declined = 0;
     enum status status;
 
     if (!run->rolls_back) {
@@ -434,7 +441,15 @@ static enum status check_burst(struct run *run)
         status = counter_read(run->counter, &run->added);
     if (status != ST_OK)
         return status;
-    if (failure != NULL)
+    run->needs_isolation |= run->added != 0;
+    if (run->route->concurrency == 1 && (failed + declined > 0 || run->added != 0))
+        say(run, WARNS,
+            "the route cannot take %d events at once (%s): keep the forward's concurrency = 1",
+            size,
+            failure != NULL ? failure->text
+            : declined > 0  ? "the server was too busy"
+                            : "a rollback left an effect");
+    else if (failure != NULL)
         say(run, FAILS,
             "%d of %d events at once failed (%s), as in a deadlock: upgrade the library, use no second connection inside the work and lock rows in one order, or lower the forward's concurrency",
             failed, size, failure->text);
@@ -495,10 +510,14 @@ static void conclude(const struct run *run)
         puts("The route's transaction is protected, but its jobs are not.");
     else if (run->pair_unproven)
         puts("Retries are harmless, but concurrent ones could not be tested with this event.");
-    else if (run->needs_order)
-        puts("Retries are harmless, but only the forward's order keeps the count right.");
+    else if (run->needs_isolation)
+        printf("Retries are harmless, but only the forward's %s keeps the count right.\n",
+               run->route->concurrency == 1 ? "concurrency = 1" : "order");
     else
         puts("The counted effect is applied exactly once.");
+    if (run->counted_both)
+        puts(
+            "Two simultaneous events both counted. Raise concurrency above 1 only if their order does not matter.");
 }
 
 enum status checks_run(struct route *route, struct counter *counter)

@@ -267,8 +267,13 @@ enum status route_send_different(struct route *route, int count, struct reply *r
     return exchange(route, REQUEST_ORDINARY, count, true, replies);
 }
 
+int route_burst_size(const struct route *route)
+{
+    return route->concurrency > 1 ? route->concurrency : CONF_CONCURRENCY;
+}
+
 enum status route_burst(struct route *route, struct reply *replies)
 {
-    return post(route, REQUEST_ROLLBACK, route->concurrency, true,
+    return post(route, REQUEST_ROLLBACK, route_burst_size(route), true,
                 SILENCE_MS + SILENCE_FACTOR * route->slowest_ms, replies);
 }

@@ -61,7 +61,11 @@ enum status route_send(struct route *route, enum route_request kind, int count,
  * Errors as for route_send. */
 enum status route_send_different(struct route *route, int count, struct reply *replies) MUST_CHECK;
 
-/* Sends route->concurrency further events at once, each with its own key and a forced rollback.
+/* Returns the forward's concurrency, or the default for a forward that sends one event at a time:
+ * its burst shows what raising the key would do. */
+int route_burst_size(const struct route *route) MUST_CHECK;
+
+/* Sends route_burst_size further events at once, each with its own key and a forced rollback.
  * Stops waiting when the route has been silent for much longer than any response has taken. */
 enum status route_burst(struct route *route, struct reply *replies) MUST_CHECK;
 

@@ -31,7 +31,7 @@ class CheckRoute(Forward):
         lines = {name.strip(): word + " " + text for word, name, text in re.findall(r"^(ok|warning|FAILED|skipped) +(.{16}) (.*)", run.stdout, re.M)}
         self.assertEqual(list(lines)[:len(CHECKS)], CHECKS, run)
         self.assertEqual(run.returncode, int("FAILED" in run.stdout), run)
-        self.proven = "exactly once" in run.stdout + run.stderr
+        self.printed, self.proven = run.stdout, "exactly once" in run.stdout + run.stderr
         self.assertFalse(self.proven and (run.returncode != 0 or not count), run)
         return {name: line for name, line in lines.items() if not line.startswith("ok")}
 
@@ -303,6 +303,17 @@ class TwoEvents(CheckRoute):
         self.assertEqual((name, self.proven), ("two events", False))
         self.assertRegex(line, r"^warning .*\+1 instead of \+2.*check that the forward's order")
 
+    def test_what_the_result_means_for_concurrency(self):
+        self.assertFailsOnly(self.StaleTotal, "two events", "must have concurrency = 1")
+        self.forward("concurrency = 1")
+        (name, line), = self.check(self.StaleTotal).items()
+        self.assertEqual((name, self.proven), ("two events", False))
+        self.assertRegex(line, r"^warning .*\+1 instead of \+2.*concurrency = 1 prevents: before you raise it")
+        self.assertIn("only the forward's concurrency = 1 keeps the count right", self.printed)
+        self.assertNotIn("both counted", self.printed)
+        self.assertEqual(self.check(Overlapping), {})
+        self.assertIn("both counted. Raise concurrency above 1 only if their order does not matter", self.printed)
+
     def test_a_failed_event_is_retried_with_its_key(self):
         class Deadlock(Overlapping):
             def second(self, request):
@@ -340,7 +351,7 @@ class Bursts(CheckRoute):
         return Crowded
 
     def test_its_size_is_the_forwards(self):
-        for lines, size in ("", 16), ("concurrency = 40", 40):
+        for lines, size in ("", 16), ("concurrency = 40", 40), ("concurrency = 1", 16):
             self.forward(lines)
             self.app.requests.clear()
             self.assertEqual(self.check(self.crowded(size, lambda request: None)), {})
@@ -352,6 +363,11 @@ class Bursts(CheckRoute):
         self.addCleanup(ended.set)
         self.assertFailsOnly(self.crowded(16, lambda request: ended.wait() and 500), "burst", r"1 of 16 .*no response.*deadlock")
         self.assertFailsOnly(self.crowded(16, lambda request: (500, {}, b"pool timeout")), "burst", r"1 of 16 .*pool timeout")
+
+    def test_a_forward_that_causes_no_burst(self):
+        self.forward("concurrency = 1")
+        problems = self.check(self.crowded(16, lambda request: (500, {}, b"pool timeout")))
+        self.assertRegex(problems["burst"], r"^warning .*16 events at once .*pool timeout.*keep the forward's concurrency = 1")
 
     def test_a_busy_server(self):
         self.assertRegex(self.check(self.crowded(16, lambda request: 503))["burst"], "^warning .*too busy for 1 of 16")
