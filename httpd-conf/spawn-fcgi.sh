@@ -34,7 +34,7 @@ fail() {
 command -v spawn-fcgi >/dev/null || fail "install the package spawn-fcgi"
 [ -x /usr/bin/multiwatch ] || fail "install the package multiwatch"
 [ -x /usr/bin/setpriv ] || fail "install the package that has setpriv: util-linux, or setpriv"
-id "$user" >/dev/null 2>&1 || fail "create the user $user: useradd --system --user-group $user"
+id "$user" >/dev/null 2>&1 || fail "create the user $user: useradd --system --user-group --home-dir /var/lib/hookonce/home $user"
 group=${HOOKONCE_GROUP:-$(id -gn "$user")}
 
 # /run is emptied at boot. Restrict access to the web server's group.

@@ -18,6 +18,9 @@
 #define SINK_ERROR_MAX       512
 #define SINK_DESTINATION_MAX 256
 
+/* The home of the service's user, where the commands of exec sinks keep their caches and keys. */
+#define SINK_SERVICE_HOME "/var/lib/hookonce/home"
+
 struct sink_pool;
 
 /* What is sent. Needed only during sink_pool_start, which copies it. */
@@ -43,7 +46,7 @@ struct sink_message {
      * provider's headers and signature. The pool adds the Hookonce-* headers, the
      * sink's custom headers and, if the sink has a secret, a Standard Webhooks signature. */
     const char *headers;
-    const char *query; /* URL-encoded and without "?", appended to the sink's URL */
+    const char *query; /* URL-encoded and without "?", for the sink's URL or its command */
 };
 
 /* How an attempt ended. */

@@ -1,4 +1,4 @@
-/* Writes the configuration file, the secret file of its endpoint, and the spool directory. */
+/* Writes the configuration file, the secret file of its endpoint, the spool and the home. */
 #include "setup.h"
 
 #include "cli/cmd.h"
@@ -127,6 +127,19 @@ static bool create_owned(const struct setup *s, const char *path, mode_t mode)
     owned = fchmod(fd, mode) == 0 && (user == NULL || fchown(fd, user->pw_uid, user->pw_gid) == 0);
     close(fd);
     return owned;
+}
+
+void setup_home(const struct setup *s)
+{
+    char path[CONF_PATH_MAX];
+
+    snprintf(path, sizeof(path), "%s/home", state_dir());
+    if (!setup_is_service_user(s) || access(path, F_OK) == 0)
+        return;
+    if (s->dry || (create_owned(s, state_dir(), 0755) && create_owned(s, path, 0700)))
+        setup_created(s, "%s, the home for commands that hookonce runs", path);
+    else
+        (void)cmd_fail(ST_OK, "commands will have no home: %s: %s", path, strerror(errno));
 }
 
 static bool skip_spool(const char *path, const char *why)

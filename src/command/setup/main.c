@@ -549,6 +549,8 @@ static enum status make_all(struct setup *s, struct inputs *in, const struct con
     if (status == ST_OK && s->drains)
         status = setup_drain(s);
     if (status == ST_OK)
+        setup_home(s);
+    if (status == ST_OK)
         status = setup_web(s);
     if (status == ST_OK && s->login != NULL)
         status = setup_operator(s);

@@ -1,6 +1,7 @@
 #include "setup.h"
 
 #include "cli/cmd.h"
+#include "outbox/sink_pool.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -73,6 +74,12 @@ enum status setup_run_program(const char *const *argv)
                : ST_REFUSED;
 }
 
+/* The user of a further configuration must not share the keys in that home. */
+bool setup_is_service_user(const struct setup *s)
+{
+    return s->root && (!s->named || strcmp(s->user, "hookonce") == 0);
+}
+
 enum status setup_user(const struct setup *s)
 {
     const char *const argv[] = {"useradd",
@@ -80,7 +87,7 @@ enum status setup_user(const struct setup *s)
                                 "--user-group",
                                 "--no-create-home",
                                 "--home-dir",
-                                "/nonexistent",
+                                setup_is_service_user(s) ? SINK_SERVICE_HOME : "/nonexistent",
                                 "--shell",
                                 "/usr/sbin/nologin",
                                 "--",

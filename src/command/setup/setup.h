@@ -61,6 +61,10 @@ enum status setup_run_program(const char *const *argv) MUST_CHECK;
 
 /* Creates the system user that the programs run as, unless it exists. */
 enum status setup_user(const struct setup *s) MUST_CHECK;
+/* Returns whether that user is the one for whom SINK_SERVICE_HOME is meant. */
+bool setup_is_service_user(const struct setup *s) MUST_CHECK;
+/* Creates that directory for the service's user, unless it exists. Only warns if it cannot. */
+void setup_home(const struct setup *s);
 
 /* Selects an endpoint of the existing configuration to be extended. */
 enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e) MUST_CHECK;

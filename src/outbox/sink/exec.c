@@ -11,6 +11,7 @@
 #include "common/detach.h"
 #include "common/log.h"
 #include "common/stop.h"
+#include "common/user.h"
 #include "conf/known_secrets.h"
 #include "conf/sink_advice.h"
 #include "driver.h"
@@ -30,6 +31,7 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -52,7 +54,11 @@ enum exec_end {
 };
 
 struct exec_run {
-    _Atomic int64_t lease_until; /* written by the dispatcher, the rest by the watchdog */
+    /* Written by the dispatcher. */
+    char home[CONF_PATH_MAX];
+    _Atomic int64_t lease_until;
+
+    /* Written by the watchdog. */
     enum exec_end end;
     int code;
     enum forward_echo echo;
@@ -107,6 +113,7 @@ static void set_message(const struct sink_message *m)
         {"HOOKONCE_EVENT_ID", m->event_id},
         {"HOOKONCE_KEY", m->key},
         {"HOOKONCE_TENANT", m->tenant},
+        {"QUERY_STRING", m->query != NULL && m->query[0] != '\0' ? m->query : NULL},
     };
     struct sink_header h;
 
@@ -118,12 +125,8 @@ static void set_message(const struct sink_message *m)
     }
 }
 
-static void reset_environment(void)
+static void reset_environment(const char *home)
 {
-    const char *inherited = getenv("HOME");
-    char home[CONF_PATH_MAX];
-
-    snprintf(home, sizeof(home), "%s", inherited != NULL ? inherited : "/");
     clearenv();
     set_variable("PATH", "/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin", VALUE_MAX);
     set_variable("HOME", home, VALUE_MAX);
@@ -131,8 +134,8 @@ static void reset_environment(void)
 
 /* Turns a forked process into /bin/sh, with default signal handling, a clean environment, and
  * streams as descriptors 0 to 2. message supplies variables, and may be NULL. */
-static _Noreturn void exec_shell(const char *command, const struct sink_message *message,
-                                 const int streams[3])
+static _Noreturn void exec_shell(const char *command, const char *home,
+                                 const struct sink_message *message, const int streams[3])
 {
     static int own[3]; /* static, or gcc 14's analyzer reports a leak */
 
@@ -141,7 +144,7 @@ static _Noreturn void exec_shell(const char *command, const struct sink_message 
         if (own[fd] < 0)
             exit_with_error("dup2");
     }
-    reset_environment();
+    reset_environment(home);
     if (message != NULL)
         set_message(message);
     stop_reset_signals();
@@ -260,7 +263,7 @@ static bool start_shell(struct watchdog *w, const char *command, const struct si
     setpgid(w->shell, w->shell); /* in both processes: either may run first */
     if (w->shell == 0) {
         set_kill_switch(w, getpid());
-        exec_shell(command, m, w->shell_fds);
+        exec_shell(command, w->run->home, m, w->shell_fds);
     }
     for (int i = 0; i < 3; i++)
         close(w->shell_fds[i]);
@@ -363,7 +366,7 @@ static void finish_stream(struct stream *s)
     read_stream(s);
     end_line(s);
     if (s->fd >= 0 && fcntl(s->fd, F_SETFL, 0) == 0 && fork() == 0)
-        exec_shell("exec cat", NULL, (const int[]){s->fd, STDOUT_FILENO, STDERR_FILENO});
+        exec_shell("exec cat", "/", NULL, (const int[]){s->fd, STDOUT_FILENO, STDERR_FILENO});
 }
 
 static enum exec_end supervise_shell(struct watchdog *w)
@@ -416,6 +419,27 @@ struct exec_attempt {
     struct redactor secrets;
 };
 
+/* Cron jobs and system users have / or a missing directory to say that there is no home. */
+static bool is_home(const char *path)
+{
+    return path != NULL && strcmp(path, "/") != 0 && access(path, X_OK) == 0;
+}
+
+/* Build tools fail without a home, and an upgrade cannot give one to an existing user, because
+ * usermod refuses while the services run. So the service's home is the last resort. */
+static const char *choose_home(void)
+{
+    const char *inherited = getenv("HOME");
+
+    if (is_home(inherited))
+        return inherited;
+    if (is_home(user_home()))
+        return user_home();
+    if (access(SINK_SERVICE_HOME, W_OK) == 0 || mkdir(SINK_SERVICE_HOME, 0700) == 0)
+        return SINK_SERVICE_HOME;
+    return inherited != NULL ? inherited : "/";
+}
+
 static const char *exec_start(struct sink_attempt *a, const struct sink_message *message)
 {
     struct exec_attempt *e = a->state;
@@ -429,7 +453,9 @@ static const char *exec_start(struct sink_attempt *a, const struct sink_message 
     redactor_init(&e->secrets);
     known_secrets_add_sink(&e->secrets, a->sink, message->tenant, a->secrets);
     redactor_add_headers(&e->secrets, message->headers);
+    redactor_add_query(&e->secrets, message->query);
     e->run = shared;
+    snprintf(e->run->home, sizeof(e->run->home), "%s", choose_home());
     e->run->lease_until = message->lease_until;
     snprintf(e->id, sizeof(e->id), "%s", message->id);
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
