@@ -135,7 +135,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                            .label = "pending", .check_label = "waiting"},
     [FINDING_LIBRARY_OUTDATED] =
         {"library_outdated", "outdated", NULL, REMEDY_DOCTOR,
-         "install the library that comes with this release in the application; the next confirmed forward ends this notice"},
+         "a newer library may treat your code differently, so first read the steps of each later release in the guide upgrading.md; "
+         "then install the library that comes with this release in the application; the next confirmed forward ends this notice"},
     [FINDING_MIDDLEWARE_UNSIGNED] =
         {"middleware_unsigned", "unsigned", NULL, REMEDY_DOCTOR,
          "set HOOKONCE_SECRET in the application to the forward_secret, or else to the endpoint's secret; "
