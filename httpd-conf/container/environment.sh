@@ -68,6 +68,7 @@ check_variables() {
     require DATABASE_URL "a connection string, such as postgresql://hookonce@database/hookonce"
     check HOOKONCE_PROVIDER '[A-Za-z0-9_-]+' "one of the names that hookonce providers lists"
     check HOOKONCE_ENDPOINT '[A-Za-z0-9_-]{1,40}' "1 to 40 letters, digits, hyphens and underscores"
+    check HOOKONCE_CONCURRENCY '([1-9][0-9]?|1[0-9][0-9]|2[0-4][0-9]|25[0-6])' "a number from 1 to 256"
     check HOOKONCE_SPOOL '(on|off)' "on or off"
     check HOOKONCE_URL 'https?://[^[:space:]]+' "a URL that begins with https:// or http:// and has no spaces"
     check HOOKONCE_FORWARD 'https?://[^[:space:]]+' "a URL that begins with https:// or http:// and has no spaces"
@@ -88,6 +89,7 @@ print_configuration() {
     [ "$provider" = supabase ] || echo "spool = $spools"
     [ -z "${HOOKONCE_URL:-}" ] || echo "url = $HOOKONCE_URL"
     [ -z "${HOOKONCE_FORWARD:-}" ] || echo "forward = env:HOOKONCE_FORWARD"
+    [ -z "${HOOKONCE_CONCURRENCY:-}" ] || echo "concurrency = $HOOKONCE_CONCURRENCY"
     [ -z "${HOOKONCE_ALERT_WEBHOOK:-}" ] ||
         printf '%s\n' "" "[alerts]" "webhook = env:HOOKONCE_ALERT_WEBHOOK" "state = /var/lib/hookonce/alerts"
 }

@@ -37,6 +37,13 @@
 #define CONF_TENANT_MAX      64
 #define CONF_ENDPOINT_MAX    (CONF_NAME_MAX + 1 + CONF_TENANT_MAX) /* SECTION/TENANT */
 
+/* What every generated configuration says about a new forward. The default is higher, because a
+ * busy site that relies on it would fall behind. */
+#define CONF_ONE_AT_A_TIME                                                                         \
+    "# Send one event at a time. If the route cannot keep up, and is safe for simultaneous\n"      \
+    "# events, raise this: see \"Raise concurrency\" in the guide forward-recipes.md.\n"           \
+    "concurrency = 1\n"
+
 #define CONF_TENANT_PART "{tenant}"
 /* The variable that has the URL of hookonce serve, in its parts and in the commands that use it. */
 #define CONF_SERVE_URL "HOOKONCE_SERVE_URL"

@@ -236,13 +236,14 @@ static void inherit_settings(struct conf_reader *r, const struct conf_endpoint *
     }
 }
 
-/* Rejects the settings of forwards in the section of an endpoint that has none. */
+/* Rejects the settings of forwards in the section of an endpoint that has none. concurrency may
+ * stay, because the user has not written it: removing a forward must not break the endpoint. */
 static void reject_unused_settings(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct conf_key *key;
 
     for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
-        if (key->section != CONF_SINK || e->lines[n] == 0)
+        if (key->section != CONF_SINK || e->lines[n] == 0 || strcmp(key->name, "concurrency") == 0)
             continue;
         if (strcmp(key->name, "header") == 0)
             conf_error(r, e->lines[n],
@@ -363,6 +364,26 @@ static void note_signed_url(struct conf_reader *r, const struct conf_endpoint *e
     }
 }
 
+/* Only the user knows whether the route is safe for simultaneous events, so any value of
+ * concurrency ends the note. */
+static void note_simultaneous(struct conf_reader *r, const struct conf_endpoint *e)
+{
+    char note[CONF_ERROR_MAX];
+
+    for (int i = 0; i < e->forwards.count; i++) {
+        const struct conf_sink *sink = e->forwards.sinks[i];
+
+        if (sink->type != SINK_HTTP || sink->concurrency_given || sink->order != NULL)
+            continue;
+        snprintf(note, sizeof(note),
+                 "after a pause or under cron, the route gets up to %d events at once, so an older "
+                 "event can overwrite a newer one. Add concurrency = 1 to [%s %s]; if the route is "
+                 "safe for simultaneous events, concurrency = %d removes this note",
+                 CONF_CONCURRENCY, conf_sink_section(sink), sink->name, CONF_CONCURRENCY);
+        conf_note(r, e->forwards.written[i].line, note);
+    }
+}
+
 static void note_several_secrets(struct conf_reader *r, const struct conf_endpoint *e)
 {
     char note[CONF_ERROR_MAX];
@@ -442,6 +463,7 @@ void conf_note_requests(struct conf_reader *r, const struct conf_endpoint *e)
         return;
     note_unsigned(r, e);
     note_signed_url(r, e);
+    note_simultaneous(r, e);
     note_several_secrets(r, e);
     for (int i = 0; i < e->forwards.count; i++) {
         if (e->forwards.sinks[i]->latest)

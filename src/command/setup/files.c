@@ -268,7 +268,7 @@ static void write_section(const struct setup *s, const char *secret, const char 
                s->path, s->provider->name, secret,
                s->provider->yours == NULL ? "" : s->provider->yours);
     if (s->forward != NULL)
-        buf_format(text, "forward = %s\n", s->forward);
+        buf_format(text, "forward = %s\n" CONF_ONE_AT_A_TIME, s->forward);
     if (s->once)
         buf_text(text, "once = on\n");
 }
@@ -429,8 +429,10 @@ static const char *find_key(const struct buf *text, int heading, const char *key
     return NULL;
 }
 
-/* Replaces the key's line in a section, or else adds one below the heading. */
-static enum status set_key(struct buf *text, int heading, const char *key, const char *value)
+/* Replaces the key's line in a section, or else adds one below the heading. more: whole lines to
+ * follow it. */
+static enum status set_key(struct buf *text, int heading, const char *key, const char *value,
+                           const char *more)
 {
     const char *old = find_key(text, heading, key);
     const char *at = old != NULL ? old : text->data + lines_length(text->data, heading);
@@ -438,7 +440,7 @@ static enum status set_key(struct buf *text, int heading, const char *key, const
 
     buf_init_secret(&edited, TEXT_MAX);
     buf_add(&edited, text->data, (size_t)(at - text->data));
-    buf_format(&edited, "%s = %s\n%s", key, value, at + lines_length(at, old != NULL));
+    buf_format(&edited, "%s = %s\n%s%s", key, value, more, at + lines_length(at, old != NULL));
     buf_wipe(text);
     *text = edited;
     return buf_status(text, ST_NOMEM);
@@ -460,7 +462,7 @@ bool setup_has_new_url(const struct setup *s)
     return s->forward != NULL && !forwards_to(s->existing, s->forward);
 }
 
-/* The forward keeps its name, so its queued events go to the new URL. */
+/* An existing forward keeps its settings and its name, so its queued events go to the new URL. */
 static enum status set_forward(const struct setup *s, struct buf *text)
 {
     const struct conf_endpoint *e = s->existing;
@@ -470,8 +472,11 @@ static enum status set_forward(const struct setup *s, struct buf *text)
         return cmd_fail(ST_USAGE,
                         "the endpoint %s has no single URL to replace: edit its forwards in %s",
                         e->name, s->conf);
-    return sink != NULL && sink->url_given ? set_key(text, sink->line, "url", s->forward)
-                                           : set_key(text, e->line, "forward", s->forward);
+    if (sink != NULL && sink->url_given)
+        return set_key(text, sink->line, "url", s->forward, "");
+    if (sink != NULL || find_key(text, e->line, "concurrency") != NULL)
+        return set_key(text, e->line, "forward", s->forward, "");
+    return set_key(text, e->line, "forward", s->forward, CONF_ONE_AT_A_TIME);
 }
 
 static bool has_once(const struct conf_endpoint *e)
@@ -492,9 +497,9 @@ static enum status set_once(const struct conf_endpoint *e, struct buf *text)
         const struct conf_sink *sink = e->forwards.sinks[i];
 
         if (!sink->implicit && find_key(text, sink->line, "once") != NULL)
-            status = set_key(text, sink->line, "once", "on");
+            status = set_key(text, sink->line, "once", "on", "");
     }
-    return status == ST_OK ? set_key(text, e->line, "once", "on") : status;
+    return status == ST_OK ? set_key(text, e->line, "once", "on", "") : status;
 }
 
 static enum status update_forward(const struct setup *s, struct buf *text)

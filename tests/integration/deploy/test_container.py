@@ -91,7 +91,8 @@ class Container(unittest.TestCase):
         application = receiver.Route()
         self.addCleanup(application.close)
         instance = self.start_and_migrate(self.instance(HOOKONCE_ENDPOINT="billing", HOOKONCE_SECRET=AWKWARD, HOOKONCE_DASHBOARD_PASSWORD=AWKWARD,
-                                                        HOOKONCE_FORWARD=application.url + "/stripe?a=$b&c=;d"))
+                                                        HOOKONCE_FORWARD=application.url + "/stripe?a=$b&c=;d", HOOKONCE_CONCURRENCY="1"))
+        self.assertIn("\nconcurrency = 1\n", self.succeeds(instance.exec("hookonce", "config")))
         self.assertEqual([self.deliver("evt_1", AWKWARD), self.deliver("evt_1", AWKWARD), self.deliver("evt_2")],
                          [(200, "accepted"), (200, "duplicate"), (400, "signature_mismatch")])
         self.assertEqual(self.db.sql("SELECT invoice_id FROM ledger_entries"), [("in_evt_1",)])
@@ -282,6 +283,7 @@ class Container(unittest.TestCase):
                  ({"HOOKONCE_PROVIDER": "square"}, "url comes from HOOKONCE_URL"),
                  ({"HOOKONCE_PROVIDER": "stripe\nmode = async"}, "HOOKONCE_PROVIDER must be"),
                  ({"HOOKONCE_PROVIDER": "'stripe' "}, "not ['stripe' ]: remove the quotes and spaces"),
+                 ({"HOOKONCE_CONCURRENCY": "257"}, "HOOKONCE_CONCURRENCY must be a number from 1 to 256"),
                  ({"HOOKONCE_SPOOL": "yes"}, "HOOKONCE_SPOOL must be on or off"),
                  ({"HOOKONCE_ENDPOINT": "a]"}, "HOOKONCE_ENDPOINT must be"),
                  ({"HOOKONCE_URL": "https://example.org/\nmode = async"}, "HOOKONCE_URL must be"),
