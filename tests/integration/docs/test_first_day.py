@@ -136,10 +136,9 @@ class FirstDay(unittest.TestCase):
         self.reader.follow(first)
         self.connect_the_provider(secret)
         for step in others:
-            if "systemctl" not in step.code:
-                self.reader.follow(step)
-        purge, = re.findall(r"(?m)^[^#].* (hookonce purge .*?) 2>", self.host.path("/etc/cron.d/hookonce").read_text())
-        self.assertIn("ExecStart=%s\n" % purge, guides.read("production"))
+            self.reader.follow(step)
+        purge, = re.findall(r"(?m)^[^#].* (hookonce purge.*?) 2>", self.host.path("/etc/cron.d/hookonce").read_text())
+        self.assertIn("dead-lettered receipts would be discarded", self.type("sudo -u hookonce %s --dry-run" % purge))
         self.type("sudo -u hookonce " + purge)
 
     def troubleshoot(self, rehearsals):

@@ -31,6 +31,10 @@ class Reader:
             self.edit("[endpoint billing]\n" + step.code)
         elif step.language == "ini" and step.code.startswith("[alerts]\n"):
             self.edit(step.code)
+        elif step.language == "ini" and step.code.startswith("keep_"):
+            conf = self.host.root / "etc/hookonce.conf"
+            conf.write_text(step.code + conf.read_text())
+            self.host.run("sudo hookonce config")
         elif step.language == "sh":
             if login := re.search(r"login (\w+) with the password (\w+)", self.terminal.follow(step)):
                 self.login = "%s:%s" % login.groups()
@@ -86,7 +90,7 @@ class Reader:
         try:
             hook.wait_for(lambda: self.terminal.type("true 3<>/dev/tcp/127.0.0.1/25\n")[0], 120, "the mail relay")
             caddy = [step for step in walkthrough.steps("servers") if step.heading == "Put Caddy in front"]
-            for step in caddy + [step for step in walkthrough.steps("production") if "/etc/cron.d/" not in step.code]:
+            for step in caddy + walkthrough.steps("production"):
                 self.follow(step)
                 if "Caddyfile" in step.code:
                     hook.wait_for(lambda: self.terminal.type("sudo caddy trust\n")[0], 120, "Caddy's certificate authority")
