@@ -20,7 +20,7 @@ struct jsonbuild jsonbuild_new_object(struct buf *out);
 struct jsonbuild jsonbuild_new_array(struct buf *out);
 /* Returns the parent for one value, without a name, that is appended to an initialized buf. */
 struct jsonbuild jsonbuild_append(struct buf *out);
-/* Returns the object whose closing brace is the last byte of out. */
+/* Returns the object or array whose closing bracket is the last byte of out. */
 struct jsonbuild jsonbuild_reopen(struct buf *out);
 /* Returns whether nothing was added to a parent, and nothing has failed. */
 bool jsonbuild_is_empty(struct jsonbuild parent) MUST_CHECK;

@@ -3,6 +3,7 @@
 #ifndef HOOKONCE_INBOX_REQUEST_H
 #define HOOKONCE_INBOX_REQUEST_H
 
+#include "common/jsonbuild.h"
 #include "common/log.h"
 #include "conf/tenant.h"
 #include "http/http.h"
@@ -48,14 +49,14 @@ struct request {
     bool lacks_envelope;  /* that of its list was too large to store (original.h) */
     struct buf rules;     /* made by request_receipt */
     struct buf context;   /* headers and query parameters to store, as a JSON object; or empty */
-    bool spoolable;       /* the spool takes the request if the database does not */
-    bool replayed;        /* read from the spool: the provider will not retry it */
-    const char *challenge;    /* the provider's challenge, which is not recorded; NULL: none */
-    int64_t spooled_ms;       /* how long it waited in the spool */
-    const char **keys;        /* chosen for each event (receipt_key.h); it and each may be NULL */
-    struct db_rows *key_rows; /* owns the texts of keys */
-    bool ambiguous_key;       /* one of them may be another event's */
-    bool occurrences_noted;   /* context has the times of its recurring events */
+    struct buf context_headers; /* the names of those headers (request_context.h) */
+    bool spoolable;             /* the spool takes the request if the database does not */
+    bool replayed;              /* read from the spool: the provider will not retry it */
+    const char *challenge;      /* the provider's challenge, which is not recorded; NULL: none */
+    int64_t spooled_ms;         /* how long it waited in the spool */
+    const char **keys;          /* chosen for each event (receipt_key.h); it and each may be NULL */
+    struct db_rows *key_rows;   /* owns the texts of keys */
+    bool ambiguous_key;         /* one of them may be another event's */
     struct receive_result result;
     const char *db_error;   /* the database's error, or "" */
     const char *conf_error; /* what is wrong with the configuration, or "" */
@@ -94,8 +95,9 @@ enum status request_describe(const struct request *r,
 const char *request_key(const struct request *r, int i, const struct event *event);
 void request_forget_keys(struct request *r);
 
-/* Adds a JSON member to the request context. ST_NOMEM. */
-enum status request_add_context(struct request *r, const char *member) MUST_CHECK;
+/* Returns the request context as a parent for further members. Check r->context for a failure. */
+struct jsonbuild request_open_context(struct request *r);
+bool request_context_has(const struct request *r, const char *member) MUST_CHECK;
 
 /* For an event that is stored late: notes when it arrived, or would have, in microseconds since
  * 1970 by the database's clock. Its forwards are ordered by that time. ST_NOMEM. */

@@ -20,16 +20,16 @@
 struct original_source {
     const struct scheme_policy *policy;
     const struct http_request *request;
-    int secret;                /* as in struct scheme_facts */
-    const char *selection;     /* as for request_context */
-    const char *context;       /* from request_context, or NULL */
+    int secret;                  /* as in struct scheme_facts */
+    const char *selection;       /* as for request_context */
+    const char *context_headers; /* the names from request_context */
     const char *const *places; /* further places to keep if they are headers; NULL after the last */
     const struct event *whole; /* from event_parse */
     size_t elements;           /* of a list, each of which stores the record */
     const char *element_secrets; /* verified_element_secrets */
 };
 
-/* Appends the record as a JSON object. Returns false if the envelope of a list was withheld. */
+/* Initializes out with the record. Returns false if the envelope of a list was withheld. */
 bool original_record(const struct original_source *source, struct buf *out) MUST_CHECK;
 
 /* Calls visit for each header, query parameter and envelope that a stored request context (may be

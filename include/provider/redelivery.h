@@ -3,14 +3,14 @@
 #ifndef HOOKONCE_REDELIVERY_H
 #define HOOKONCE_REDELIVERY_H
 
-#include "common/buf.h"
+#include "common/jsonbuild.h"
 #include "provider/scheme.h"
 
-/* Appends {"unique_id":false,"retry_changes":["meta.attempt"]}. The paths include the members that
- * hold the signature, its time and its nonce. ambiguous_key: a purged receipt may be another
- * event's. */
-void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct buf *out);
-/* Writes what all request attempts of an event have in common into an empty buffer: its compact
+/* Adds the members "unique_id" and "retry_changes", which is an array of paths. The paths include
+ * the members that hold the signature, its time and its nonce. ambiguous_key: a purged receipt may
+ * be another event's. */
+void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct jsonbuild rules);
+/* Writes what all requests with one event have in common into an empty buffer: its compact
  * JSON without those members. The result is hashed into stored keys, so it must never change. */
 void redelivery_content(const struct scheme *scheme, const char *json, struct buf *out);
 /* The same, for a caller that knows whether json is one element of a list or a whole body. The

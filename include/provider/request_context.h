@@ -21,12 +21,10 @@ bool request_context_holds_signature(const struct scheme *scheme, const char *ki
 
 /* Initializes out and writes {"headers":{...},"query":{...}}, valid as jsonb; nothing if both would
  * be empty. selection may be NULL. is_data: a forward could not guess Content-Type from the body,
- * so it is always stored, and is "" if there was none. ST_NOMEM. The caller releases out in any
- * case. */
+ * so it is always stored, and is "" if there was none. header_names gets the folded names of the
+ * headers, each after a space. ST_NOMEM. The caller releases both buffers in any case. */
 enum status request_context(const struct scheme_policy *policy, const char *selection,
-                            const struct http_request *request, bool is_data,
-                            struct buf *out) MUST_CHECK;
-/* Returns whether a text from request_context, or NULL, has a header with a folded name. */
-bool request_context_has_header(const char *context, const char *folded) MUST_CHECK;
+                            const struct http_request *request, bool is_data, struct buf *out,
+                            struct buf *header_names) MUST_CHECK;
 
 #endif

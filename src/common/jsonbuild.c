@@ -83,7 +83,7 @@ struct jsonbuild jsonbuild_new_array(struct buf *out)
 
 struct jsonbuild jsonbuild_reopen(struct buf *out)
 {
-    return (struct jsonbuild){.out = out, .depth = 1};
+    return (struct jsonbuild){out, 1, !buf_failed(out) && out->data[out->len - 1] == ']'};
 }
 
 bool jsonbuild_is_empty(struct jsonbuild parent)

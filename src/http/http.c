@@ -1,5 +1,7 @@
 #include "http/http.h"
 
+#include "common/jsonbuild.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -199,17 +201,23 @@ int http_reply_code(const struct http_reply *reply)
                : status_http_to(reply->status, reply->wants_401);
 }
 
+static void add_word(const char *name, const char *word, struct buf *out)
+{
+    jsonbuild_text(jsonbuild_object(jsonbuild_append(out), NULL), name, word);
+    buf_text(out, "\n");
+}
+
 /* Appends the body: the reply's text, {"outcome":"…"} or {"error":"…"}. */
 static void add_body(const struct http_reply *reply, struct buf *out)
 {
     if (http_reply_code(reply) == 204)
         return;
     if (reply->status != ST_OK)
-        buf_format(out, "{\"error\":\"%s\"}\n", status_word(reply->status));
+        add_word("error", status_word(reply->status), out);
     else if (reply->text != NULL)
         buf_text(out, reply->text);
     else
-        buf_format(out, "{\"outcome\":\"%s\"}\n", reply->outcome);
+        add_word("outcome", reply->outcome, out);
 }
 
 /* Guesses the media type of a body from its first byte. A NULL body means plain text. */

@@ -4,7 +4,6 @@
 #include "common/jsonbuild.h"
 #include "provider/renamed_type.h"
 
-#include <inttypes.h>
 #include <limits.h>
 #include <string.h>
 
@@ -77,21 +76,22 @@ void forward_rules(const struct conf_endpoint *endpoint, const struct conf_sink 
 }
 
 /* Receipts store these numbers, so their calculation must not change. */
-static void add_digest(struct buf *out, int n, const char *place, const char *pattern)
+static void add_digest(struct jsonbuild list, const char *place, const char *pattern)
 {
-    buf_format(out, "%s%" PRIu64, n > 0 ? "," : "",
-               (digest_quick(place) * 31 + digest_quick(pattern)) % 1000000);
+    jsonbuild_number(list, NULL,
+                     (int64_t)((digest_quick(place) * 31 + digest_quick(pattern)) % 1000000));
 }
 
 void forward_filter_digests(const struct conf_sink *sink, struct buf *out)
 {
-    buf_text(out, "{\"types\":[");
+    struct jsonbuild filter = jsonbuild_object(jsonbuild_append(out), NULL);
+    struct jsonbuild list = jsonbuild_array(filter, "types");
+
     for (int i = 0; i < sink->event_types.count; i++)
-        add_digest(out, i, "", sink->event_types.of[i]);
-    buf_text(out, "],\"when\":[");
+        add_digest(list, "", sink->event_types.of[i]);
+    list = jsonbuild_array(filter, "when");
     for (int i = 0; i < sink->when.count; i++)
-        add_digest(out, i, sink->when.of[i].place, sink->when.of[i].pattern);
-    buf_text(out, "]}");
+        add_digest(list, sink->when.of[i].place, sink->when.of[i].pattern);
 }
 
 static const char create_sql[] = "SELECT count(*) FROM hookonce_forward($1, $2, ARRAY[$3], $4)";

@@ -1,7 +1,6 @@
 #include "receipt_key.h"
 
 #include "common/clock.h"
-#include "common/jsonbuild.h"
 #include "common/log.h"
 #include "inbox/event_filter.h"
 #include "inbox/receipt_keys.sql.h"
@@ -10,7 +9,6 @@
 #include "inbox/refetch.h"
 #include "provider/id_rules.h"
 
-#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,32 +27,28 @@ static bool needs_lookup(const struct conf_endpoint *endpoint, const struct even
     return event_recurs(endpoint, event) || (has_previous_id(endpoint) && event->older_id != NULL);
 }
 
-static void add_member(const char *name, const char *text, struct buf *out)
-{
-    buf_format(out, ",\"%s\":", name);
-    jsonquote(text, strlen(text), out);
-}
-
 static void add_event(const struct request *r, int i, const struct event *event, struct buf *out)
 {
     const struct scheme *scheme = r->endpoint->policy.scheme;
     bool recurs = event_recurs(r->endpoint, event);
+    struct jsonbuild wanted;
 
     if (!needs_lookup(r->endpoint, event))
         return;
-    buf_format(out, "%c{\"n\":%d,\"recurs\":%d", out->len == 0 ? '[' : ',', i, recurs);
-    add_member("id", event->id, out);
+    wanted = jsonbuild_object(jsonbuild_reopen(out), NULL);
+    jsonbuild_number(wanted, "n", i);
+    jsonbuild_number(wanted, "recurs", recurs);
+    jsonbuild_text(wanted, "id", event->id);
     if (event->older_id != NULL) {
         bool unique = id_named_request(scheme, event->type) && has_previous_id(r->endpoint);
 
-        buf_format(out, ",\"previous_expires\":%d",
-                   !unique && (recurs || id_splits_digest(scheme, event->type) ||
-                               id_per_request(scheme, event->type)));
-        add_member("previous", event->older_id, out);
-        add_member("type", event->type, out);
-        add_member("body", event->text, out);
+        jsonbuild_number(wanted, "previous_expires",
+                         !unique && (recurs || id_splits_digest(scheme, event->type) ||
+                                     id_per_request(scheme, event->type)));
+        jsonbuild_text(wanted, "previous", event->older_id);
+        jsonbuild_text(wanted, "type", event->type);
+        jsonbuild_text(wanted, "body", event->text);
     }
-    buf_text(out, "}");
 }
 
 /* Compares an event with a purged receipt under its previous id. If that is ambiguous, it is a
@@ -91,20 +85,19 @@ static enum status take_key(struct request *r, int row)
     return status;
 }
 
-static enum status look_up(struct db *db, struct request *r, struct buf *events)
+static enum status look_up(struct db *db, struct request *r, const char *events)
 {
     static const struct db_limits until_deadline = {.by_index = true};
     enum status status;
 
     request_forget_keys(r);
     r->keys = calloc((size_t)r->elements.count + 1, sizeof(*r->keys));
-    buf_text(events, "]");
-    if (r->keys == NULL || buf_failed(events))
+    if (r->keys == NULL)
         return ST_NOMEM;
     status =
         db_transaction(db, &until_deadline,
                        SQL(receipt_keys, .provider = TEXT(r->endpoint->policy.scheme->provider),
-                           .endpoint = TEXT(r->endpoint->name), .events = JSON(events->data),
+                           .endpoint = TEXT(r->endpoint->name), .events = JSON(events),
                            .window_seconds = INT(conf_duplicate_window(r->endpoint)),
                            .age_ms = INT(r->spooled_ms + clock_ms() - r->began),
                            .signature_seconds = INT(r->signature.age)),
@@ -114,23 +107,17 @@ static enum status look_up(struct db *db, struct request *r, struct buf *events)
     return status;
 }
 
-/* Adds the type of a recurring event to the member "occurrences", unless it is there already. */
-static void add_occurrence(const struct request *r, int i, const struct event *event,
-                           struct buf *out)
+/* Appends the type of a recurring event and a NUL, unless it is there already. */
+static void add_recurring_type(const struct request *r, int i UNUSED, const struct event *event,
+                               struct buf *types)
 {
-    size_t before = out->len;
-
-    (void)i;
     if (!event_recurs(r->endpoint, event))
         return;
-    buf_text(out, before == 0 ? "\"occurrences\":{" : ",");
-    jsonquote(event->type, strlen(event->type), out);
-    if (buf_failed(out))
-        return;
-    if (before > 0 && strstr(out->data, out->data + before + 1) < out->data + before)
-        out->data[out->len = before] = '\0';
-    else
-        buf_format(out, ":%" PRId64, clock_wall_us());
+    for (size_t at = 0; at < types->len; at += strlen(types->data + at) + 1) {
+        if (strcmp(types->data + at, event->type) == 0)
+            return;
+    }
+    buf_add(types, event->type, strlen(event->type) + 1);
 }
 
 /* The number of an occurrence depends on the receipts that are present, so it repeats after a
@@ -138,20 +125,19 @@ static void add_occurrence(const struct request *r, int i, const struct event *e
  * key of a forward. It is noted by type, because the events of a list share the context. */
 static enum status note_occurrences(struct request *r)
 {
-    struct buf member;
+    struct buf types;
     enum status status;
 
-    if (r->occurrences_noted)
-        return ST_OK;
-    buf_init(&member, INT_MAX);
-    status = request_describe(r, add_occurrence, &member);
-    if (status == ST_OK && member.len > 0) {
-        buf_text(&member, "}");
-        status = buf_failed(&member) ? ST_NOMEM : request_add_context(r, member.data);
+    buf_init(&types, INT_MAX);
+    status = request_describe(r, add_recurring_type, &types);
+    if (status == ST_OK && types.len > 0) {
+        struct jsonbuild times = jsonbuild_object(request_open_context(r), "occurrences");
+
+        for (size_t at = 0; at < types.len; at += strlen(types.data + at) + 1)
+            jsonbuild_number(times, types.data + at, clock_wall_us());
     }
-    r->occurrences_noted = status == ST_OK;
-    buf_release(&member);
-    return status;
+    buf_release(&types);
+    return status == ST_OK ? buf_status(&r->context, ST_NOMEM) : status;
 }
 
 /* Posting an id again after a retry has fetched its object is a duplicate. */
@@ -179,6 +165,7 @@ bool receipt_key_needs_query(const struct request *r)
 
 enum status receipt_keys_choose(struct db *db, struct request *r)
 {
+    struct jsonbuild wanted;
     struct buf events;
     enum status status;
 
@@ -186,11 +173,11 @@ enum status receipt_keys_choose(struct db *db, struct request *r)
         return look_up_refetched(db, r);
     if (!conf_recurs(r->endpoint, NULL) && !has_previous_id(r->endpoint))
         return ST_OK;
-    buf_init(&events, INT_MAX);
+    wanted = jsonbuild_new_array(&events);
     status = request_describe(r, add_event, &events);
-    if (status == ST_OK && events.len > 0)
-        status = look_up(db, r, &events);
-    if (status == ST_OK && events.len > 0)
+    if (status == ST_OK && !jsonbuild_is_empty(wanted))
+        status = look_up(db, r, events.data);
+    if (status == ST_OK && !jsonbuild_is_empty(wanted) && !request_context_has(r, "occurrences"))
         status = note_occurrences(r);
     buf_release(&events);
     return status;
@@ -203,13 +190,12 @@ enum status recurring_key(struct db *db, const struct db_limits *limits,
     struct db_limits by_index = *limits;
     struct db_rows *rows = NULL;
     struct buf events;
+    struct jsonbuild wanted = jsonbuild_object(jsonbuild_new_array(&events), NULL);
     enum status status = ST_NOMEM;
 
     by_index.by_index = true;
-    buf_init(&events, INT_MAX);
-    buf_text(&events, "[{\"recurs\":1");
-    add_member("id", missed->id, &events);
-    buf_text(&events, "}]");
+    jsonbuild_number(wanted, "recurs", 1);
+    jsonbuild_text(wanted, "id", missed->id);
     if (!buf_failed(&events))
         status = db_transaction(
             db, &by_index,

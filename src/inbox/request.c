@@ -1,6 +1,7 @@
 #include "inbox/request.h"
 
 #include "common/clock.h"
+#include "common/jsonpath.h"
 #include "common/log.h"
 #include "inbox/event_filter.h"
 #include "inbox/forward_rules.h"
@@ -10,8 +11,6 @@
 #include "provider/test_mark.h"
 #include "text_receipt.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,6 +31,7 @@ void request_release(struct request *r)
     buf_release(&r->rules);
     buf_release(&r->cursors);
     buf_release(&r->context);
+    buf_release(&r->context_headers);
     buf_release(&r->body);
     tenant_free(r->tenant);
 }
@@ -103,10 +103,11 @@ enum status request_split(struct request *r)
     return buf_status(&r->cursors, ST_NOMEM);
 }
 
-/* Appends the record of original.h, with the headers that the sinks filter or order by. */
-static void add_original(struct request *r, struct buf *out)
+/* Adds the record of original.h, with the headers that the sinks filter or order by. */
+static void add_original(struct request *r, struct jsonbuild context)
 {
     const char *places[CONF_SINKS_MAX * (CONF_PATTERNS_MAX + 2) + 1] = {NULL}, **next = places;
+    struct buf record;
 
     for (int i = 0; i < r->endpoint->forwards.count; i++) {
         const struct conf_sink *sink = r->endpoint->forwards.sinks[i];
@@ -118,35 +119,40 @@ static void add_original(struct request *r, struct buf *out)
         if (sink->latest && r->endpoint->event_time != NULL)
             *next++ = r->endpoint->event_time;
     }
-    buf_text(out, ",\"original\":");
     r->lacks_envelope = !original_record(
         &(struct original_source){.policy = &r->endpoint->policy,
                                   .request = r->http,
                                   .secret = r->signature.secret,
                                   .selection = r->endpoint->context,
-                                  .context = r->context.data,
+                                  .context_headers =
+                                      r->context_headers.len > 0 ? r->context_headers.data : "",
                                   .places = places,
                                   .whole = &r->event,
                                   .elements = (size_t)r->elements.count,
                                   .element_secrets = verified_element_secrets(r->verified)},
-        out);
+        &record);
+    if (buf_failed(&record))
+        buf_starve(context.out);
+    else
+        jsonbuild_json(context, "original", record.data);
+    buf_release(&record);
 }
 
-/* Appends the filters that decide which sinks get the event, if any sink has one. */
-static void add_filters(const struct conf_endpoint *endpoint, struct buf *out)
+/* Adds the filters that decide which sinks get the event, if any sink has one. */
+static void add_filters(const struct conf_endpoint *endpoint, struct jsonbuild context)
 {
-    int count = 0;
+    struct jsonbuild filters = {NULL};
 
     for (int i = 0; i < endpoint->forwards.count; i++) {
         const struct conf_sink *sink = endpoint->forwards.sinks[i];
 
         if (sink->event_types.count == 0 && sink->when.count == 0)
             continue;
-        buf_format(out, "%s\"%s\":", count++ == 0 ? ",\"filters\":{" : ",", sink->name);
-        forward_filter_digests(sink, out);
+        if (filters.out == NULL)
+            filters = jsonbuild_object(context, "filters");
+        forward_filter_digests(sink, jsonbuild_begin(filters, sink->name));
+        jsonbuild_end(filters);
     }
-    if (count > 0)
-        buf_text(out, "}");
 }
 
 enum status request_describe(const struct request *r,
@@ -181,64 +187,60 @@ void request_forget_keys(struct request *r)
     r->key_rows = NULL;
 }
 
-enum status request_add_context(struct request *r, const char *member)
+struct jsonbuild request_open_context(struct request *r)
 {
-    struct buf marked;
+    if (r->context.len == 0 && !buf_failed(&r->context)) {
+        struct jsonbuild context = jsonbuild_new_object(&r->context);
 
-    buf_init(&marked, SIZE_MAX - 1);
-    buf_format(&marked, "{%s,", member);
-    buf_text(&marked, r->context.len > 0 ? r->context.data + 1 : "\"headers\":{},\"query\":{}}");
-    buf_release(&r->context);
-    r->context = marked;
-    return buf_status(&marked, ST_NOMEM);
+        jsonbuild_object(context, "headers");
+        jsonbuild_object(context, "query");
+    }
+    return jsonbuild_reopen(&r->context);
+}
+
+bool request_context_has(const struct request *r, const char *member)
+{
+    return r->context.len > 0 && !buf_failed(&r->context) &&
+           jsonpath_find(r->context.data, member) != NULL;
 }
 
 enum status request_note_arrival(struct request *r, int64_t arrived_us)
 {
-    char member[48];
-
-    snprintf(member, sizeof(member), "\"arrived_us\":%" PRId64, arrived_us);
-    return r->endpoint->forwards.count > 0 ? request_add_context(r, member) : ST_OK;
+    if (r->endpoint->forwards.count > 0)
+        jsonbuild_number(request_open_context(r), "arrived_us", arrived_us);
+    return buf_status(&r->context, ST_NOMEM);
 }
 
 enum status request_annotate(struct request *r)
 {
-    struct buf members;
-    enum status status;
+    enum status status = text_receipt_describe(r);
 
     r->test |= r->event.type != NULL && strcmp(r->event.type, TEST_EVENT_TYPE) == 0;
-    buf_init(&members, SIZE_MAX - 1);
     if (r->test)
-        buf_text(&members, ",\"test\":true");
+        jsonbuild_bool(request_open_context(r), "test", true);
     if (!r->endpoint->builtin_handlers)
-        buf_text(&members, ",\"builtin_handlers\":false");
+        jsonbuild_bool(request_open_context(r), "builtin_handlers", false);
     if (r->event.unreadable != NULL) /* a variant has no error in which to note this */
-        buf_text(&members, ",\"unreadable\":true");
-    if (r->endpoint->forwards.count > 0)
-        add_original(r, &members);
-    add_filters(r->endpoint, &members);
-    status = text_receipt_describe(r, &members);
-    if (status == ST_OK)
-        status = buf_status(&members, ST_NOMEM);
-    if (status == ST_OK && members.len > 0)
-        status = request_add_context(r, members.data + 1);
-    buf_release(&members);
-    return status;
+        jsonbuild_bool(request_open_context(r), "unreadable", true);
+    if (r->endpoint->forwards.count > 0) {
+        add_original(r, request_open_context(r));
+        add_filters(r->endpoint, request_open_context(r));
+    }
+    return status == ST_OK ? buf_status(&r->context, ST_NOMEM) : status;
 }
 
 enum status request_receipt(struct request *r, struct receipt *receipt)
 {
     const struct scheme *scheme = r->endpoint->policy.scheme;
     bool forwards = r->endpoint->forwards.count > 0 && event_filter(r->endpoint, &r->event) == NULL;
+    struct jsonbuild rules;
 
     buf_release(&r->rules);
-    buf_init(&r->rules, SIZE_MAX - 1);
-    redelivery_rules(scheme, r->ambiguous_key, &r->rules);
-    if (forwards && !buf_failed(&r->rules)) {
-        r->rules.len--; /* reopens the object */
-        buf_text(&r->rules, ",\"forward\":");
-        forward_rules(r->endpoint, NULL, &r->rules);
-        buf_text(&r->rules, "}");
+    rules = jsonbuild_new_object(&r->rules);
+    redelivery_rules(scheme, r->ambiguous_key, rules);
+    if (forwards) {
+        forward_rules(r->endpoint, NULL, jsonbuild_begin(rules, "forward"));
+        jsonbuild_end(rules);
     }
     *receipt = (struct receipt){.provider = scheme->provider,
                                 .endpoint = r->endpoint->name,

@@ -1,14 +1,14 @@
 #include "text_receipt.h"
 
 #include "common/clock.h"
-#include "common/jsonbuild.h"
 #include "inbox/event_filter.h"
 #include "inbox/text_receipt.sql.h"
 #include "provider/id_rules.h"
 
+#include <stdio.h>
 #include <string.h>
 
-#define MEMBER "\"as_text\":"
+#define MEMBER "as_text"
 
 static bool same_text(const char *a, const char *b)
 {
@@ -21,31 +21,30 @@ static bool same_key(const struct event *a, const struct event *b)
            same_text(a->type, b->type);
 }
 
-static enum status add_key(const struct conf_endpoint *endpoint, const struct event *text,
-                           struct buf *out)
+static enum status add_key(struct request *r, const struct event *text)
 {
-    const char *older = text->older_id != NULL ? text->older_id : text->id;
     unsigned char digest[DIGEST_MAX];
+    char hex[2 * DIGEST_MAX + 1];
+    struct jsonbuild key, ids;
 
     if (digest_plain(DIGEST_SHA256, text->raw != NULL ? text->raw : "", text->raw_len, digest) !=
         ST_OK)
         return ST_INTERNAL;
-    buf_text(out, "," MEMBER "{\"ids\":[");
-    jsonquote(text->id, strlen(text->id), out);
-    buf_text(out, ",");
-    jsonquote(older, strlen(older), out);
-    buf_text(out, text->lacks_type ? "]" : "],\"type\":");
+    key = jsonbuild_object(request_open_context(r), MEMBER);
+    ids = jsonbuild_array(key, "ids");
+    jsonbuild_text(ids, NULL, text->id);
+    jsonbuild_text(ids, NULL, text->older_id != NULL ? text->older_id : text->id);
     if (!text->lacks_type)
-        jsonquote(text->type, strlen(text->type), out);
-    if (event_recurs(endpoint, text) || id_per_request(endpoint->policy.scheme, text->type))
-        buf_format(out, ",\"window\":%d", conf_duplicate_window(endpoint));
-    buf_text(out, ",\"sha256\":\"");
-    encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), out);
-    buf_text(out, "\"}");
+        jsonbuild_text(key, "type", text->type);
+    if (event_recurs(r->endpoint, text) || id_per_request(r->endpoint->policy.scheme, text->type))
+        jsonbuild_number(key, "window", conf_duplicate_window(r->endpoint));
+    for (size_t i = 0; i < digest_len(DIGEST_SHA256); i++)
+        snprintf(hex + 2 * i, 3, "%02x", digest[i]);
+    jsonbuild_text(key, "sha256", hex);
     return ST_OK;
 }
 
-enum status text_receipt_describe(const struct request *r, struct buf *members)
+enum status text_receipt_describe(struct request *r)
 {
     struct event whole, element;
     const struct event *text;
@@ -56,7 +55,7 @@ enum status text_receipt_describe(const struct request *r, struct buf *members)
     status = event_parse_as_text(r->verified, &whole, &element);
     text = r->endpoint->policy.scheme->each == NULL ? &whole : &element;
     if (status == ST_OK && text->id != NULL && !same_key(text, &r->event))
-        status = add_key(r->endpoint, text, members);
+        status = add_key(r, text);
     event_release(&element);
     event_release(&whole);
     return status_http(status) >= 500 ? status : ST_OK;
@@ -64,7 +63,7 @@ enum status text_receipt_describe(const struct request *r, struct buf *members)
 
 bool text_receipt_may_exist(const struct request *r)
 {
-    return r->context.len > 0 && strstr(r->context.data, MEMBER) != NULL;
+    return (r->event.payload.skipped_mark || r->replayed) && request_context_has(r, MEMBER);
 }
 
 enum status text_receipt_count(struct db *db, struct request *r, bool *counted)

@@ -228,11 +228,11 @@ static enum status restore_event(void *self, int i, struct event *event)
 static enum status note_wait(const struct spool_record *record, struct request *r)
 {
     int64_t waited_us = clock_wall_us() - record->arrived_us;
-    char member[48];
 
     r->spooled_ms = waited_us > 0 ? waited_us / 1000 : 0;
-    snprintf(member, sizeof(member), "\"spooled_ms\":%" PRId64, r->spooled_ms);
-    return conf_recurs(r->endpoint, NULL) ? request_add_context(r, member) : ST_OK;
+    if (conf_recurs(r->endpoint, NULL))
+        jsonbuild_number(request_open_context(r), "spooled_ms", r->spooled_ms);
+    return buf_status(&r->context, ST_NOMEM);
 }
 
 enum status spool_record_restore(struct spool_record *record, struct request *r)
@@ -241,9 +241,9 @@ enum status spool_record_restore(struct spool_record *record, struct request *r)
     r->replayed = true;
     r->signature = record->signature;
     buf_init(&r->context, SIZE_MAX - 1);
-    if (record->context != NULL)
+    if (record->context != NULL && strlen(record->context) >= strlen("{}"))
         buf_text(&r->context, record->context);
-    if (buf_failed(&r->context) || note_wait(record, r) != ST_OK)
+    if (note_wait(record, r) != ST_OK)
         return ST_NOMEM;
     if (!record->is_list)
         return restore_event(record, 0, &r->event);

@@ -1,6 +1,5 @@
 #include "provider/redelivery.h"
 
-#include "common/jsonbuild.h"
 #include "common/jsonpath.h"
 #include "place.h"
 
@@ -72,28 +71,25 @@ static void remove_signature(const struct scheme *scheme, struct content *c)
         remove_path(path, c);
 }
 
-static void add_path(const char *path, size_t len, struct buf *out)
+static void add_path(const char *path, size_t len, struct jsonbuild changes)
 {
-    if (len == 0 || buf_failed(out))
-        return;
-    if (out->data[out->len - 1] != '[')
-        buf_text(out, ",");
-    jsonquote(path, len, out);
+    if (len > 0)
+        jsonbuild_bytes(changes, NULL, path, len);
 }
 
-static void add_paths(const char *paths, struct buf *out)
+static void add_paths(const char *paths, struct jsonbuild changes)
 {
     while (paths != NULL && *paths != '\0') {
         size_t len = strcspn(paths, " \t");
 
-        add_path(paths, len, out);
+        add_path(paths, len, changes);
         paths += len + (paths[len] != '\0');
     }
 }
 
 /* Adds a place if it is in the body. An element of a list is stored alone, so a place in an
  * element, "body:items.0.signature", loses the path to the element. */
-static void add_body_place(const struct scheme *scheme, const char *where, struct buf *out)
+static void add_body_place(const struct scheme *scheme, const char *where, struct jsonbuild changes)
 {
     const char *path = where == NULL ? NULL : place_of(where, "body:");
     const char *rest = path == NULL || scheme->each == NULL ? NULL : place_of(where, scheme->each);
@@ -101,32 +97,33 @@ static void add_body_place(const struct scheme *scheme, const char *where, struc
     if (rest != NULL && rest[0] != '\0' && strncmp(rest + 1, "0.", 2) == 0)
         path = rest + 3;
     if (path != NULL)
-        add_path(path, strlen(path), out);
+        add_path(path, strlen(path), changes);
 }
 
 /* Adds the nonce that is signed with a timestamp in the body: "{time}{body:signature.token}". */
-static void add_nonce(const struct scheme *scheme, struct buf *out)
+static void add_nonce(const struct scheme *scheme, struct jsonbuild changes)
 {
     char path[SCHEME_PLACE_MAX];
 
     if (place_of(scheme->timestamp, "body:") == NULL)
         return;
     for (const char *at = scheme->signed_text; (at = next_token(scheme, at, path)) != NULL;)
-        add_path(path, strlen(path), out);
+        add_path(path, strlen(path), changes);
 }
 
-void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct buf *out)
+void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct jsonbuild rules)
 {
-    buf_text(out, scheme->unique_id ? "{\"unique_id\":true" : "{\"unique_id\":false");
+    struct jsonbuild changes;
+
+    jsonbuild_bool(rules, "unique_id", scheme->unique_id);
     if (ambiguous_key)
-        buf_text(out, ",\"ambiguous_key\":true");
-    buf_text(out, ",\"retry_changes\":[");
-    add_paths(scheme->retry_changes, out);
+        jsonbuild_bool(rules, "ambiguous_key", true);
+    changes = jsonbuild_array(rules, "retry_changes");
+    add_paths(scheme->retry_changes, changes);
     if (!scheme_token_is_event(scheme))
-        add_body_place(scheme, scheme->signature, out);
-    add_body_place(scheme, scheme->timestamp, out);
-    add_nonce(scheme, out);
-    buf_text(out, "]}");
+        add_body_place(scheme, scheme->signature, changes);
+    add_body_place(scheme, scheme->timestamp, changes);
+    add_nonce(scheme, changes);
 }
 
 bool redelivery_content_of(const struct scheme *scheme, const char *json, bool is_element,

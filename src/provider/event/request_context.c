@@ -12,7 +12,6 @@ enum {
     VALUE_BYTES = 2048,
     FIELDS = 64,       /* limit for the headers, and again for the query */
     PART_BYTES = 8192, /* limit for the bytes of each of the two */
-    JSON_BYTES = 16 * PART_BYTES,
 };
 
 #define HEADER     "header:"
@@ -29,6 +28,7 @@ struct collector {
     bool is_data;
     size_t room; /* bytes left for the current part */
     size_t kept; /* fields of both parts */
+    struct buf *header_names;
 };
 
 /* Moves *at to the next word and returns its length, 0 at the end. */
@@ -198,25 +198,26 @@ static bool accept_field(struct collector *c, struct form_text name, struct form
     return true;
 }
 
-static void add_header(struct collector *c, const char *name, const char *value, struct buf *out)
+static void add_header(struct collector *c, const char *name, const char *value,
+                       struct jsonbuild headers)
 {
     if (value == NULL || !accept_field(c, (struct form_text){name, strlen(name)},
                                        (struct form_text){value, strlen(value)}))
         return;
-    buf_text(out, c->kept > 1 ? "," : "");
-    jsonquote(name, strlen(name), out);
-    buf_text(out, ":");
-    jsonquote(value, strlen(value), out);
+    jsonbuild_bytes(headers, name, value, strlen(value));
+    buf_text(c->header_names, " ");
+    buf_text(c->header_names, name);
 }
 
-static void add_headers(struct collector *c, const struct http_request *request, struct buf *out)
+static void add_headers(struct collector *c, const struct http_request *request,
+                        struct jsonbuild headers)
 {
     char *const *variable = request->variables == NULL ? NULL : request->variables(request->io);
     char folded[NAME_BYTES + 1];
 
     c->room = PART_BYTES;
     if (c->is_data)
-        add_header(c, "content-type", http_param_or_empty(request, "CONTENT_TYPE"), out);
+        add_header(c, "content-type", http_param_or_empty(request, "CONTENT_TYPE"), headers);
     for (int count = 0; variable != NULL && *variable != NULL && count < FIELDS; variable++) {
         bool bare = place_of(*variable, "CONTENT_TYPE=") != NULL; /* CGI gives it no prefix */
         const char *name = bare ? *variable : place_of(*variable, "HTTP_");
@@ -225,7 +226,8 @@ static void add_headers(struct collector *c, const struct http_request *request,
             !wants_name(c, HEADER, folded, own_header(c->policy->scheme, folded)))
             continue;
         add_header(c, folded,
-                   bare ? http_param(request, "CONTENT_TYPE") : http_header(request, folded), out);
+                   bare ? http_param(request, "CONTENT_TYPE") : http_header(request, folded),
+                   headers);
         count++;
     }
 }
@@ -242,18 +244,21 @@ static size_t find_same(const struct form *form, size_t i, size_t from)
 }
 
 /* A repeated parameter becomes an array, as in a form. */
-static void add_parameter(const struct form *form, size_t i, struct buf *out)
+static void add_parameter(const struct form *form, size_t i, struct jsonbuild parameters)
 {
-    bool repeated = find_same(form, i, i + 1) < form->count;
+    const struct form_field *fields = form->fields;
+    char name[NAME_BYTES + 1] = "";
+    struct jsonbuild values;
 
-    buf_text(out, i > 0 ? "," : "");
-    jsonquote(form->fields[i].name.at, form->fields[i].name.len, out);
-    buf_text(out, repeated ? ":[" : ":");
-    for (size_t k = i; k < form->count; k = find_same(form, i, k + 1)) {
-        buf_text(out, k > i ? "," : "");
-        jsonquote(form->fields[k].value.at, form->fields[k].value.len, out);
+    for (size_t at = 0; at < fields[i].name.len; at++) /* NUL is stored as U+FFFD, like 0xff */
+        name[at] = fields[i].name.at[at] == '\0' ? '\xff' : fields[i].name.at[at];
+    if (find_same(form, i, i + 1) == form->count) {
+        jsonbuild_bytes(parameters, name, fields[i].value.at, fields[i].value.len);
+        return;
     }
-    buf_text(out, repeated ? "]" : "");
+    values = jsonbuild_array(parameters, name);
+    for (size_t k = i; k < form->count; k = find_same(form, i, k + 1))
+        jsonbuild_bytes(values, NULL, fields[k].value.at, fields[k].value.len);
 }
 
 static void filter_query(struct collector *c, struct form *form)
@@ -272,56 +277,39 @@ static void filter_query(struct collector *c, struct form *form)
     form->count = count;
 }
 
-static void add_query(struct collector *c, const char *query, struct buf *out)
+static void add_query(struct collector *c, const char *query, struct jsonbuild parameters)
 {
     struct form form = {.store = NULL};
     enum status status = query == NULL ? ST_FORM : form_parse(query, strlen(query), &form);
 
     if (status == ST_NOMEM)
-        buf_starve(out);
+        buf_starve(parameters.out);
     if (status == ST_OK)
         filter_query(c, &form);
     for (size_t i = 0; status == ST_OK && i < form.count; i++) {
         if (find_same(&form, i, 0) == i)
-            add_parameter(&form, i, out);
+            add_parameter(&form, i, parameters);
     }
     form_release(&form);
 }
 
 enum status request_context(const struct scheme_policy *policy, const char *selection,
-                            const struct http_request *request, bool is_data, struct buf *out)
+                            const struct http_request *request, bool is_data, struct buf *out,
+                            struct buf *header_names)
 {
     struct collector c = {.policy = policy,
                           .selection = selection,
                           .defaults = request_context_has_defaults(selection),
-                          .is_data = is_data};
+                          .is_data = is_data,
+                          .header_names = header_names};
+    struct jsonbuild context = jsonbuild_new_object(out);
 
-    buf_init(out, JSON_BYTES);
-    buf_text(out, "{\"headers\":{");
-    add_headers(&c, request, out);
-    buf_text(out, "},\"query\":{");
-    add_query(&c, http_param(request, "QUERY_STRING"), out);
-    buf_text(out, "}}");
-    if (buf_failed(out))
+    buf_init(header_names, SIZE_MAX - 1);
+    add_headers(&c, request, jsonbuild_object(context, "headers"));
+    add_query(&c, http_param(request, "QUERY_STRING"), jsonbuild_object(context, "query"));
+    if (buf_failed(out) || buf_failed(header_names))
         return ST_NOMEM;
     if (c.kept == 0)
         buf_release(out);
     return ST_OK;
-}
-
-/* A quote inside a string is escaped, so a name between quotes and before a colon is a member's.
- * Searching for that is several times faster than parsing. */
-bool request_context_has_header(const char *context, const char *folded)
-{
-    const char *end = context == NULL ? NULL : strstr(context, "},\"query\":{");
-    size_t len = strlen(folded);
-
-    if (end == NULL)
-        return false;
-    context += strlen("{\"headers\":");
-    for (const char *at = context; (at = strstr(at + 1, folded)) != NULL && at < end;) {
-        if (at[-1] == '"' && at[-2] != '\\' && at[len] == '"' && at[len + 1] == ':')
-            return true;
-    }
-    return false;
 }

@@ -62,19 +62,9 @@ struct recorder {
     bool defaults;         /* the selection has no "off" */
     size_t room;           /* bytes left for the headers */
     int kept, withheld_count;
-    struct buf names, withheld; /* the contents of those members */
-    struct buf *out;
+    struct buf names; /* the content of that member */
+    struct jsonbuild record, headers, withheld;
 };
-
-/* Appends a string member to an object that has been opened. */
-static void add_member(struct buf *out, const char *name, const char *text, size_t len)
-{
-    if (out->len > 0 && out->data[out->len - 1] != '{')
-        buf_text(out, ",");
-    jsonquote(name, strlen(name), out);
-    buf_text(out, ":");
-    jsonquote(text, len, out);
-}
 
 static bool has_secret(const struct recorder *r, const char *text, size_t len)
 {
@@ -89,7 +79,7 @@ static void withhold(struct recorder *r, const char *kind, const char *name, enu
         return;
     snprintf(place, sizeof(place), "%s%.*s", kind, NAME_MAX_BYTES,
              has_secret(r, name, strlen(name)) ? MASK_TEXT : name);
-    add_member(&r->withheld, place, reasons[why].word, strlen(reasons[why].word));
+    jsonbuild_text(r->withheld, place, reasons[why].word);
 }
 
 /* Classifies a name that holds one of the provider's signatures; returns false for any other name.
@@ -197,7 +187,7 @@ static void record_value(struct recorder *r, const char *folded, const char *val
     if (value == NULL || (r->names.len > 0 && text_has_word(r->names.data, folded)))
         return;
     /* The dispatcher of release 1.0.0 looks for Content-Type only in the record. */
-    if (!is_type && request_context_has_header(r->source->context, folded)) {
+    if (!is_type && text_has_word(r->source->context_headers, folded)) {
         add_name(r, folded);
         return;
     }
@@ -208,7 +198,7 @@ static void record_value(struct recorder *r, const char *folded, const char *val
         withhold(r, HEADER, folded, verdict);
     if (verdict != KEEP)
         return;
-    add_member(r->out, folded, value, strlen(value));
+    jsonbuild_bytes(r->headers, folded, value, strlen(value));
     size = strlen(folded) + strlen(value);
     r->room -= size < r->room ? size : r->room;
     r->kept++;
@@ -229,7 +219,7 @@ static void record_header(struct recorder *r, const char *folded)
         value = escaped.data;
     }
     if (buf_failed(&escaped))
-        buf_starve(r->out);
+        buf_starve(r->record.out);
     else
         record_value(r, folded, value);
     buf_release(&escaped);
@@ -241,7 +231,7 @@ static void record_headers(struct recorder *r)
     char *const *variable = request->variables == NULL ? NULL : request->variables(request->io);
     char folded[SCHEME_PLACE_MAX];
 
-    buf_text(r->out, "\"headers\":{");
+    r->headers = jsonbuild_object(r->record, "headers");
     for (; variable != NULL && *variable != NULL; variable++) {
         /* CGI gives Content-Type no prefix. */
         const char *name =
@@ -255,9 +245,8 @@ static void record_headers(struct recorder *r)
         if (len > 0 && !header_name_is_local(folded))
             record_header(r, folded);
     }
-    buf_text(r->out, "}");
     if (variable != NULL)
-        add_member(r->out, "names", r->names.len > 0 ? r->names.data : "", r->names.len);
+        jsonbuild_bytes(r->record, "names", r->names.len > 0 ? r->names.data : "", r->names.len);
 }
 
 /* Appends the layout of a signature header: its elements in order, with their spacing. The first
@@ -294,7 +283,8 @@ static void add_layout(const struct recorder *r, const struct scheme *variant, c
 }
 
 /* Records that a signature arrived, and the layout of its header if it has elements. */
-static void record_layout(struct recorder *r, const struct scheme *variant, const char *header)
+static void record_layout(struct recorder *r, const struct scheme *variant, const char *header,
+                          struct jsonbuild signed_in)
 {
     struct buf layout;
 
@@ -302,12 +292,11 @@ static void record_layout(struct recorder *r, const struct scheme *variant, cons
     if (r->renews && variant->separator != '\0' && !scheme_sends_secret(variant))
         add_layout(r, variant, header, &layout);
     if (layout.starved)
-        buf_starve(r->out);
+        buf_starve(r->record.out);
     if (layout.len > 0 && !buf_failed(&layout) && field_plain(layout.data, layout.len, VALUE_MAX))
-        add_member(r->out, scheme_header(variant), layout.data, layout.len);
-    else if (!buf_failed(r->out))
-        buf_format(r->out, "%s\"%s\":true", r->out->data[r->out->len - 1] == '{' ? "" : ",",
-                   scheme_header(variant));
+        jsonbuild_bytes(signed_in, scheme_header(variant), layout.data, layout.len);
+    else
+        jsonbuild_bool(signed_in, scheme_header(variant), true);
     buf_release(&layout);
 }
 
@@ -327,13 +316,13 @@ static bool record_format(const struct recorder *r, const struct scheme *variant
         signature_read(variant, r->source->request, NULL, header, &signature) != ST_OK)
         return false;
     if (signature.t != NULL && field_plain(signature.t, signature.t_len, VALUE_MAX))
-        add_member(r->out, "time", signature.t, signature.t_len);
+        jsonbuild_bytes(r->record, "time", signature.t, signature.t_len);
     if (variant->encoding == ENCODE_HEX_EITHER && len >= HEX_TAIL &&
         strpbrk(header + len - HEX_TAIL, "ABCDEF") != NULL &&
         strpbrk(header + len - HEX_TAIL, "abcdef") == NULL)
-        buf_text(r->out, ",\"upper\":true");
+        jsonbuild_bool(r->record, "upper", true);
     if (variant->separator > ' ' && strstr(header, spaced) != NULL)
-        buf_text(r->out, ",\"spaced\":true");
+        jsonbuild_bool(r->record, "spaced", true);
     return true;
 }
 
@@ -357,11 +346,11 @@ static void record_token(const struct recorder *r)
     enum status status = jwt_scheme_open(&token, NULL, &text, &jwt);
 
     if (status == ST_NOMEM)
-        buf_starve(r->out);
+        buf_starve(r->record.out);
     if (status == ST_OK && !has_secret(r, jwt.header.data, jwt.header.len) &&
         !has_secret(r, jwt.claims.data, jwt.claims.len)) {
-        add_member(r->out, "token_header", jwt.header.data, jwt.header.len);
-        add_member(r->out, "token_claims", jwt.claims.data, jwt.claims.len);
+        jsonbuild_bytes(r->record, "token_header", jwt.header.data, jwt.header.len);
+        jsonbuild_bytes(r->record, "token_claims", jwt.claims.data, jwt.claims.len);
     }
     jwt_release(&jwt);
     buf_wipe(&text);
@@ -373,24 +362,26 @@ static void record_secrets(const struct recorder *r)
     const struct secrets *secrets = &r->source->policy->secrets;
     const char *each = r->source->element_secrets, first[] = {(char)r->source->secret, '\0'};
     int tags[SECRETS_MAX + 1] = {0};
+    struct jsonbuild list;
 
-    buf_format(r->out, ",\"secret_tag\":%d", renewal_secret_tag(secrets, r->source->secret - 1));
+    jsonbuild_number(r->record, "secret_tag", renewal_secret_tag(secrets, r->source->secret - 1));
     if (each == NULL || !scheme_sends_secret(r->signatures[0]))
         return;
-    buf_text(r->out, ",\"own_secret\":true");
+    jsonbuild_bool(r->record, "own_secret", true);
     if (each[strspn(each, first)] == '\0')
         return;
     for (int n = 0; n < secrets->count; n++)
         tags[n + 1] = renewal_secret_tag(secrets, n);
+    list = jsonbuild_array(r->record, "secret_tags");
     for (const char *at = each; *at != '\0'; at++)
-        buf_format(r->out, "%s%d", at == each ? ",\"secret_tags\":[" : ",", tags[(int)*at]);
-    buf_text(r->out, "]");
+        jsonbuild_number(list, NULL, tags[(int)*at]);
 }
 
 static void record_signatures(struct recorder *r)
 {
     const struct original_source *source = r->source;
     const struct scheme *const *s;
+    struct jsonbuild signed_in;
     const char *header;
 
     if (source->secret == 0) /* fetched from the provider's API, without a signature */
@@ -399,14 +390,13 @@ static void record_signatures(struct recorder *r)
         record_secrets(r);
     if (r->renews && r->signatures[0]->jwt.on && !scheme_token_is_event(r->signatures[0]))
         record_token(r);
-    buf_text(r->out, ",\"signed_in\":{");
+    signed_in = jsonbuild_object(r->record, "signed_in");
     for (s = r->signatures; *s != NULL; s++) {
         bool repeated = s > r->signatures && strcmp((*s)->signature, s[-1]->signature) == 0;
 
         if (!repeated && (header = signature_of(r, *s)) != NULL)
-            record_layout(r, *s, header);
+            record_layout(r, *s, header, signed_in);
     }
-    buf_text(r->out, "}");
     for (s = r->signatures; *s != NULL; s++) {
         if ((header = signature_of(r, *s)) != NULL && record_format(r, *s, header))
             break;
@@ -487,9 +477,10 @@ static void record_query(struct recorder *r)
         }
     }
     if (buf_failed(&query))
-        buf_starve(r->out);
+        buf_starve(r->record.out);
     else if (query.len > 1)
-        add_member(r->out, complete ? "query" : "partial_query", query.data + 1, query.len - 1);
+        jsonbuild_bytes(r->record, complete ? "query" : "partial_query", query.data + 1,
+                        query.len - 1);
     buf_release(&query);
 }
 
@@ -502,9 +493,9 @@ static void record_before(struct recorder *r, const char *text, size_t len, bool
     buf_text(&before, marked ? JSONTEXT_MARK : "");
     buf_add(&before, text, len);
     if (buf_failed(&before))
-        buf_starve(r->out);
+        buf_starve(r->record.out);
     else
-        add_member(r->out, "before", before.data, before.len);
+        jsonbuild_bytes(r->record, "before", before.data, before.len);
     buf_release(&before);
 }
 
@@ -530,11 +521,11 @@ static bool record_envelope(struct recorder *r, const struct payload *whole)
     }
     len = before + strlen(after);
     if (len > SMALL_ENVELOPE && !elements_envelopes_fit(len, r->source->elements)) {
-        add_member(&r->withheld, ENVELOPE, reasons[LIMIT].word, strlen(reasons[LIMIT].word));
+        jsonbuild_text(r->withheld, ENVELOPE, reasons[LIMIT].word);
         return false;
     }
     record_before(r, text, before, marked);
-    add_member(r->out, "after", after, strlen(after));
+    jsonbuild_bytes(r->record, "after", after, strlen(after));
     return true;
 }
 
@@ -544,25 +535,24 @@ bool original_record(const struct original_source *source, struct buf *out)
                          .renews = resign_possible(source->policy),
                          .defaults = request_context_has_defaults(source->selection),
                          .room = PART_MAX,
-                         .out = out};
+                         .record = jsonbuild_new_object(out)};
+    struct buf withheld;
     bool whole;
 
     renewal_list(source->policy->scheme, source->request, r.signatures);
     r.signature = signature_of(&r, source->policy->scheme);
     buf_init(&r.names, TEXT_MAX);
-    buf_init(&r.withheld, TEXT_MAX);
-    buf_text(out, "{");
+    r.withheld = jsonbuild_new_object(&withheld);
     record_headers(&r);
     record_signatures(&r);
     record_query(&r);
     whole = source->policy->scheme->each == NULL || record_envelope(&r, &source->whole->payload);
-    if (r.withheld.len > 0)
-        buf_format(out, ",\"withheld\":{%s}", r.withheld.data);
-    buf_text(out, "}");
-    if (buf_failed(&r.names) || buf_failed(&r.withheld))
+    if (buf_failed(&r.names) || buf_failed(&withheld))
         buf_starve(out);
+    else if (!jsonbuild_is_empty(r.withheld))
+        jsonbuild_json(r.record, "withheld", withheld.data);
     buf_release(&r.names);
-    buf_release(&r.withheld);
+    buf_release(&withheld);
     return whole;
 }
 
