@@ -3,8 +3,7 @@
 #ifndef HOOKONCE_BATCH_H
 #define HOOKONCE_BATCH_H
 
-#include "inbox/request.h"
-#include "inbox/store_state.h"
+#include "inbox/store.h"
 
 /* Returns the largest batch that this request may be in. 1: accept no other request, because it
  * would wait behind this one while other processes are idle. */

@@ -4,10 +4,6 @@
 #define HOOKONCE_RECEIPT_H
 
 #include "inbox/handler.h"
-#include "postgres/db.h"
-#include "provider/event.h"
-#include <stdbool.h>
-#include <stdint.h>
 
 /* Why a thin event is parked whose handler needs the object (it raised SQLSTATE HK002). hookonce
  * reconcile fetches the object and applies the event. Queries compare park_reason with this text.

@@ -6,10 +6,7 @@
 #ifndef HOOKONCE_RECEIVE_H
 #define HOOKONCE_RECEIVE_H
 
-#include "common/compiler.h"
-#include "common/status.h"
 #include "inbox/receipt.h"
-#include "postgres/db.h"
 
 /* Limits for db_transaction: 4 s a statement, well below a web server's timeouts (mod_fcgid kills a
  * process 8 seconds after SIGTERM). */

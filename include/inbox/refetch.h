@@ -5,16 +5,14 @@
 #ifndef HOOKONCE_REFETCH_H
 #define HOOKONCE_REFETCH_H
 
-#include "inbox/request.h"
+#include "conf/conf.h"
+#include "postgres/db.h"
+#include "provider/event.h"
 
 /* Commits the fetched event as due, with the forwards that the parked receipt lacks, and marks that
  * receipt as processed. Stores no event if a later request has already fetched the object. */
 enum status refetch_store(struct db *db, const struct db_limits *limits,
                           const struct conf_endpoint *endpoint, const char *parked_id,
                           const struct event *fetched) MUST_CHECK;
-
-/* Returns a row with the key of the receipt that refetch_store wrote for a request's object, if
- * the object has not changed since; otherwise no row. The caller frees *rows. */
-enum status refetch_find(struct db *db, const struct request *r, struct db_rows **rows) MUST_CHECK;
 
 #endif

@@ -85,10 +85,12 @@ enum status request_split(struct request *r) MUST_CHECK;
 /* Adds "test", "builtin_handlers", "unreadable", "original", "filters" and "as_text" to the request
  * context, where they apply. ST_NOMEM, ST_INTERNAL. */
 enum status request_annotate(struct request *r) MUST_CHECK;
+
+/* Appends something about the i-th event of a request. */
+typedef void event_writer(const struct request *r, int i, const struct event *event,
+                          struct buf *out);
 /* Calls add for the event, or for each element. ST_NOMEM, also if out has failed. */
-enum status request_describe(const struct request *r,
-                             void (*add)(const struct request *r, int i, const struct event *event,
-                                         struct buf *out),
+enum status request_describe(const struct request *r, event_writer *add,
                              struct buf *out) MUST_CHECK;
 
 /* Returns the key that was chosen for the i-th event, or else its id. */
@@ -97,7 +99,7 @@ void request_forget_keys(struct request *r);
 
 /* Returns the request context as a parent for further members. Check r->context for a failure. */
 struct jsonbuild request_open_context(struct request *r);
-bool request_context_has(const struct request *r, const char *member) MUST_CHECK;
+bool request_has_in_context(const struct request *r, const char *member) MUST_CHECK;
 
 /* For an event that is stored late: notes when it arrived, or would have, in microseconds since
  * 1970 by the database's clock. Its forwards are ordered by that time. ST_NOMEM. */

@@ -3,8 +3,6 @@
 #ifndef HOOKONCE_STATEMENT_H
 #define HOOKONCE_STATEMENT_H
 
-#include "common/compiler.h"
-#include "common/status.h"
 #include "inbox/receipt.h"
 #include "postgres/db_arrays.h"
 #include "postgres/db_named.h"

@@ -2,11 +2,16 @@
 #ifndef HOOKONCE_STORE_H
 #define HOOKONCE_STORE_H
 
-#include "common/compiler.h"
-#include "common/status.h"
 #include "inbox/request.h"
-#include "inbox/store_state.h"
-#include "postgres/db.h"
+#include "inbox/type_history.h"
+
+/* What a process has learned about one database while storing requests. It only saves time: no
+ * guarantee depends on it. A zeroed struct is the initial state; it owns no memory. */
+struct store_state {
+    int64_t down_since; /* clock_ms of the first failed connection of an outage; 0: no outage */
+    int duplicates;     /* consecutive ones, up to the last request */
+    struct type_history types;
+};
 
 /* Returns whether the event is lost unless the database takes it now. */
 bool store_is_last_chance(const struct request *r) MUST_CHECK;

@@ -12,7 +12,7 @@
 #include "common/compiler.h"
 #include "common/status.h"
 #include "conf/conf.h"
-#include "inbox/store_state.h"
+#include "inbox/store.h"
 #include "postgres/db.h"
 #include "spool/spool_replay.h"
 #include "stats/outdated.h"

@@ -6,7 +6,7 @@
 #define HOOKONCE_SPOOL_REPLAY_H
 
 #include "conf/conf.h"
-#include "inbox/store_state.h"
+#include "inbox/store.h"
 #include "postgres/db.h"
 #include <stdint.h>
 

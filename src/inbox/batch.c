@@ -10,8 +10,8 @@
 #include "common/clock.h"
 #include "duplicates.h"
 #include "inbox/pipeline.h"
+#include "inbox/receipt_key.h"
 #include "plan.h"
-#include "receipt_key.h"
 #include "text_receipt.h"
 
 #include <stdlib.h>

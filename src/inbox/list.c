@@ -3,10 +3,10 @@
 #include "common/clock.h"
 #include "duplicates.h"
 #include "inbox/pipeline.h"
+#include "inbox/receipt_key.h"
 #include "inbox/receive.h"
 #include "plan.h"
 #include "postgres/wake.h"
-#include "receipt_key.h"
 
 #include <stdlib.h>
 #include <string.h>

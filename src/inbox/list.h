@@ -3,10 +3,7 @@
 #ifndef HOOKONCE_LIST_H
 #define HOOKONCE_LIST_H
 
-#include "common/compiler.h"
-#include "common/status.h"
 #include "inbox/request.h"
-#include "postgres/db.h"
 
 /* Commits all receipts; the status says whether that succeeded. Then applies the events in order,
  * each in its own transaction, while time remains, and leaves the others to a worker. common: what

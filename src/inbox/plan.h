@@ -3,9 +3,8 @@
 #ifndef HOOKONCE_PLAN_H
 #define HOOKONCE_PLAN_H
 
-#include "inbox/request.h"
 #include "inbox/statement.h"
-#include "inbox/store_state.h"
+#include "inbox/store.h"
 
 enum plan_mode {
     PLAN_SYNC,     /* the receipt with its effect, or nothing */
@@ -23,12 +22,6 @@ struct plan {
 
 /* deadline: clock_ms by which the database work must end. */
 struct plan plan_event(const struct request *r, const struct event *event, int64_t deadline);
-
-/* Returns whether the plan runs a handler, if there is one. */
-static inline bool plan_applies(const struct plan *plan)
-{
-    return plan->mode == PLAN_SYNC || plan->mode == PLAN_AUTO;
-}
 
 /* Returns the milliseconds that a request's effects may take from now on; 0: none. */
 int plan_effect_ms(const struct request *r, int64_t deadline);

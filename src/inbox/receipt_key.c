@@ -1,12 +1,11 @@
-#include "receipt_key.h"
+#include "inbox/receipt_key.h"
 
 #include "common/clock.h"
 #include "common/log.h"
 #include "inbox/event_filter.h"
 #include "inbox/receipt_keys.sql.h"
 #include "inbox/receive.h"
-#include "inbox/recurring_key.h"
-#include "inbox/refetch.h"
+#include "inbox/refetch.sql.h"
 #include "provider/id_rules.h"
 
 #include <limits.h>
@@ -85,23 +84,29 @@ static enum status take_key(struct request *r, int row)
     return status;
 }
 
-static enum status look_up(struct db *db, struct request *r, const char *events)
+/* Forgets the keys of an earlier try, and runs a query into r->key_rows. */
+static enum status query_keys(struct db *db, struct request *r, const char *sql,
+                              const struct db_params *params)
 {
     static const struct db_limits until_deadline = {.by_index = true};
-    enum status status;
 
     request_forget_keys(r);
     r->keys = calloc((size_t)r->elements.count + 1, sizeof(*r->keys));
     if (r->keys == NULL)
         return ST_NOMEM;
-    status =
-        db_transaction(db, &until_deadline,
-                       SQL(receipt_keys, .provider = TEXT(r->endpoint->policy.scheme->provider),
-                           .endpoint = TEXT(r->endpoint->name), .events = JSON(events),
-                           .window_seconds = INT(conf_duplicate_window(r->endpoint)),
-                           .age_ms = INT(r->spooled_ms + clock_ms() - r->began),
-                           .signature_seconds = INT(r->signature.age)),
-                       &r->key_rows);
+    return db_transaction(db, &until_deadline, sql, params, &r->key_rows);
+}
+
+static enum status look_up(struct db *db, struct request *r, const char *events)
+{
+    enum status status =
+        query_keys(db, r,
+                   SQL(receipt_keys, .provider = TEXT(r->endpoint->policy.scheme->provider),
+                       .endpoint = TEXT(r->endpoint->name), .events = JSON(events),
+                       .window_seconds = INT(conf_duplicate_window(r->endpoint)),
+                       .age_ms = INT(r->spooled_ms + clock_ms() - r->began),
+                       .signature_seconds = INT(r->signature.age)));
+
     for (int row = 0; status == ST_OK && row < db_rows_count(r->key_rows); row++)
         status = take_key(r, row);
     return status;
@@ -140,14 +145,16 @@ static enum status note_occurrences(struct request *r)
     return status == ST_OK ? buf_status(&r->context, ST_NOMEM) : status;
 }
 
-/* Posting an id again after a retry has fetched its object is a duplicate. */
+/* Posting an id again is a duplicate if a retry has fetched its object (refetch.h), and the object
+ * has not changed since. */
 static enum status look_up_refetched(struct db *db, struct request *r)
 {
-    enum status status;
+    enum status status =
+        query_keys(db, r,
+                   SQL(refetch_same, .provider = TEXT(r->endpoint->policy.scheme->provider),
+                       .endpoint = TEXT(r->endpoint->name), .event_id = TEXT(r->event.id),
+                       .payload = JSON(r->event.text)));
 
-    request_forget_keys(r);
-    r->keys = calloc(1, sizeof(*r->keys));
-    status = r->keys == NULL ? ST_NOMEM : refetch_find(db, r, &r->key_rows);
     if (status == ST_OK && db_rows_count(r->key_rows) > 0)
         r->keys[0] = db_value(r->key_rows, 0, 0);
     return status;
@@ -177,7 +184,7 @@ enum status receipt_keys_choose(struct db *db, struct request *r)
     status = request_describe(r, add_event, &events);
     if (status == ST_OK && !jsonbuild_is_empty(wanted))
         status = look_up(db, r, events.data);
-    if (status == ST_OK && !jsonbuild_is_empty(wanted) && !request_context_has(r, "occurrences"))
+    if (status == ST_OK && !jsonbuild_is_empty(wanted) && !request_has_in_context(r, "occurrences"))
         status = note_occurrences(r);
     buf_release(&events);
     return status;

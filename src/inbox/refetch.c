@@ -89,14 +89,3 @@ enum status refetch_store(struct db *db, const struct db_limits *limits,
         wake_send(db, WAKE_ALL);
     return status;
 }
-
-enum status refetch_find(struct db *db, const struct request *r, struct db_rows **rows)
-{
-    static const struct db_limits until_deadline = {.by_index = true};
-
-    return db_transaction(db, &until_deadline,
-                          SQL(refetch_same, .provider = TEXT(r->endpoint->policy.scheme->provider),
-                              .endpoint = TEXT(r->endpoint->name), .event_id = TEXT(r->event.id),
-                              .payload = JSON(r->event.text)),
-                          rows);
-}

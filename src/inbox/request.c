@@ -2,7 +2,6 @@
 
 #include "common/clock.h"
 #include "common/jsonpath.h"
-#include "common/log.h"
 #include "inbox/event_filter.h"
 #include "inbox/forward_rules.h"
 #include "provider/event_list.h"
@@ -155,10 +154,7 @@ static void add_filters(const struct conf_endpoint *endpoint, struct jsonbuild c
     }
 }
 
-enum status request_describe(const struct request *r,
-                             void (*add)(const struct request *r, int i, const struct event *event,
-                                         struct buf *out),
-                             struct buf *out)
+enum status request_describe(const struct request *r, event_writer *add, struct buf *out)
 {
     enum status status = ST_OK;
     struct event element;
@@ -198,7 +194,7 @@ struct jsonbuild request_open_context(struct request *r)
     return jsonbuild_reopen(&r->context);
 }
 
-bool request_context_has(const struct request *r, const char *member)
+bool request_has_in_context(const struct request *r, const char *member)
 {
     return r->context.len > 0 && !buf_failed(&r->context) &&
            jsonpath_find(r->context.data, member) != NULL;

@@ -34,9 +34,7 @@ static void add_former(const struct request *r, int i, const struct event *event
     add_identity(r, i, event->older_id != NULL ? event->older_id : event->id, event, out);
 }
 
-static enum status digest_events(const struct request *r,
-                                 void (*add)(const struct request *r, int i,
-                                             const struct event *event, struct buf *out),
+static enum status digest_events(const struct request *r, event_writer *add,
                                  unsigned char digest[DIGEST_MAX])
 {
     struct buf events;

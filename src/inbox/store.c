@@ -1,11 +1,11 @@
 #include "inbox/store.h"
 
 #include "common/clock.h"
+#include "inbox/receipt_key.h"
 #include "inbox/receive.h"
 #include "list.h"
 #include "plan.h"
 #include "postgres/wake.h"
-#include "receipt_key.h"
 #include "signature_reuse.h"
 #include "text_receipt.h"
 

@@ -63,7 +63,7 @@ enum status text_receipt_describe(struct request *r)
 
 bool text_receipt_may_exist(const struct request *r)
 {
-    return (r->event.payload.skipped_mark || r->replayed) && request_context_has(r, MEMBER);
+    return (r->event.payload.skipped_mark || r->replayed) && request_has_in_context(r, MEMBER);
 }
 
 enum status text_receipt_count(struct db *db, struct request *r, bool *counted)

@@ -5,7 +5,7 @@
 #include "common/clock.h"
 #include "common/jsonbuild.h"
 #include "common/log.h"
-#include "inbox/recurring_key.h"
+#include "inbox/receipt_key.h"
 #include "stats/response_counts_db.sql.h"
 
 #include <stdio.h>

@@ -2,6 +2,7 @@
 
 #include "conf/tenant.h"
 #include "inbox/refetch.h"
+#include "inbox/request.h"
 #include "worker/retry.sql.h"
 
 #include <limits.h>

@@ -10,7 +10,7 @@ MUTANTS = {
          ["receive/test_batches.py::Batches::test_stored_without_the_bindings"]),
         ("a recurring id is a duplicate for ever", [("src/inbox/receipt_keys.sql", "WHEN NOT recurs THEN", "WHEN true THEN")],
          ["receive/test_event_keys.py::Recurring::test_window"]),
-        ("a new occurrence gets a used key", [("src/inbox/receipt_key.c", '!request_context_has(r, "occurrences")', "false")],
+        ("a new occurrence gets a used key", [("src/inbox/receipt_key.c", '!request_has_in_context(r, "occurrences")', "false")],
          ["forward/test_recurring_keys.py::RecurringKeys::test_lost_occurrence"]),
         ("the duplicate window starts at the spool's replay", [("src/inbox/receipt_keys.sql", "'spooled_ms'", "'none'")],
          ["receive/test_event_keys.py::Recurring::test_spool"]),
