@@ -41,7 +41,7 @@ const struct handler *handler_nth(size_t n, const char **provider);
  * invoices and the ledger. */
 bool handler_keeps_invoices(const struct handler *handler);
 
-/* Adds the handler's parameters; a NULL handler has none. ST_PARK with *park filled, ST_NOMEM. */
+/* Adds the handler's parameters. ST_PARK with *park filled, ST_NOMEM. */
 enum status handler_bind(const struct handler *handler, const struct event *event,
                          struct db_params *params, struct park *park) MUST_CHECK;
 

@@ -76,11 +76,8 @@ static enum status bind_with_tree(const struct handler *handler, const struct ev
 enum status handler_bind(const struct handler *handler, const struct event *event,
                          struct db_params *params, struct park *park)
 {
-    enum status status;
+    enum status status = is_built_in(handler) ? handler->bind(event, params, park)
+                                              : bind_with_tree(handler, event, params, park);
 
-    if (handler == NULL)
-        return ST_OK;
-    status = is_built_in(handler) ? handler->bind(event, params, park)
-                                  : bind_with_tree(handler, event, params, park);
     return jsondoc_status(event->doc) == ST_OK ? status : ST_NOMEM;
 }

@@ -21,25 +21,21 @@ static bool has_previous_id(const struct conf_endpoint *e)
     return e->own.older_id[0].where != NULL || e->policy.scheme->former != NULL;
 }
 
-static bool needs_lookup(const struct conf_endpoint *endpoint, const struct event *event)
-{
-    return event_recurs(endpoint, event) || (has_previous_id(endpoint) && event->older_id != NULL);
-}
-
 static void add_event(const struct request *r, int i, const struct event *event, struct buf *out)
 {
     const struct scheme *scheme = r->endpoint->policy.scheme;
     bool recurs = event_recurs(r->endpoint, event);
+    bool has_previous = has_previous_id(r->endpoint) && event->older_id != NULL;
     struct jsonbuild wanted;
 
-    if (!needs_lookup(r->endpoint, event))
+    if (!recurs && !has_previous)
         return;
     wanted = jsonbuild_object(jsonbuild_reopen(out), NULL);
     jsonbuild_number(wanted, "n", i);
     jsonbuild_number(wanted, "recurs", recurs);
     jsonbuild_text(wanted, "id", event->id);
     if (event->older_id != NULL) {
-        bool unique = id_named_request(scheme, event->type) && has_previous_id(r->endpoint);
+        bool unique = id_named_request(scheme, event->type) && has_previous;
 
         jsonbuild_number(wanted, "previous_expires",
                          !unique && (recurs || id_splits_digest(scheme, event->type) ||

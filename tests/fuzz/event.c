@@ -50,6 +50,7 @@ static void read_event(const struct scheme_policy *policy, const struct verified
 {
     struct db_params params = {0};
     struct event event;
+    const struct handler *handler;
     struct park park;
 
     /* shape.c reads the elements of lists */
@@ -58,8 +59,9 @@ static void read_event(const struct scheme_policy *policy, const struct verified
         MUST(event.type[0] != '\0' && strlen(event.type) <= EVENT_NAME_MAX);
         MUST(event.raw == NULL || event.raw_len == verified_len(verified) ||
              memmem(event.raw, event.raw_len, MASK_TEXT, strlen(MASK_TEXT)) != NULL);
-        (void)!handler_bind(handler_find(policy->scheme->provider, event.type), &event, &params,
-                            &park);
+        handler = handler_find(policy->scheme->provider, event.type);
+        if (handler != NULL)
+            (void)!handler_bind(handler, &event, &params, &park);
         compare(&event, policy->scheme);
     }
     event_release(&event);
