@@ -53,7 +53,7 @@ static enum status skip_forwards(struct db *db, const struct backfill *backfill,
                  &ids);
 
     if (status == ST_OK)
-        status = queue_skip(db, db_value(ids, 0, 0), backfill->sink->name);
+        status = queue_skip(db, db_value(ids, 0, DB_ONLY_COLUMN), backfill->sink->name);
     db_rows_free(ids);
     return status;
 }
@@ -61,6 +61,7 @@ static enum status skip_forwards(struct db *db, const struct backfill *backfill,
 static enum status create_forwards(struct db *db, const struct backfill *backfill, int row,
                                    int64_t *count)
 {
+    enum { CREATED, CREATED_IDS };
     const char *endpoint = db_value(backfill->batches, row, ENDPOINT);
     struct db_rows *created = NULL;
     enum status status =
@@ -70,9 +71,9 @@ static enum status create_forwards(struct db *db, const struct backfill *backfil
                  &created);
 
     if (status == ST_OK)
-        *count = db_number(created, 0, 0);
+        *count = db_number(created, 0, CREATED);
     if (status == ST_OK && backfill->skips && *count > 0)
-        status = skip_forwards(db, backfill, endpoint, db_value(created, 0, 1));
+        status = skip_forwards(db, backfill, endpoint, db_value(created, 0, CREATED_IDS));
     db_rows_free(created);
     return status;
 }

@@ -48,12 +48,13 @@ static const char superseded[] = "superseded by a newer event, for a forward wit
 /* Takes rows with a state and a count, and frees them. */
 static void list_states(struct db_rows *rows, struct description *d)
 {
+    enum { STATE, COUNT };
     size_t len = 0;
 
     for (int row = 0; rows != NULL && row < db_rows_count(rows) && len < sizeof(d->states); row++)
         len += (size_t)snprintf(d->states + len, sizeof(d->states) - len, "%s%s %s",
-                                row > 0 ? ", " : "", db_value(rows, row, 1),
-                                states_label(db_value(rows, row, 0)));
+                                row > 0 ? ", " : "", db_value(rows, row, COUNT),
+                                states_label(db_value(rows, row, STATE)));
     db_rows_free(rows);
 }
 
@@ -68,8 +69,9 @@ static void find_error(struct db *db, const char *cause, const char *keys, const
         sql_query(
             db, SQL(description_error, .cause = TEXT(cause), .keys = TEXT(keys), .ids = TEXT(ids)),
             &rows) == ST_OK &&
-        db_rows_count(rows) > 0 && db_value(rows, 0, 0) != NULL)
-        text_clean(d->error, sizeof(d->error), view_label(db_value(rows, 0, 0)), NOTE_MAX, 0);
+        db_rows_count(rows) > 0 && db_value(rows, 0, DB_ONLY_COLUMN) != NULL)
+        text_clean(d->error, sizeof(d->error), view_label(db_value(rows, 0, DB_ONLY_COLUMN)),
+                   NOTE_MAX, 0);
     db_rows_free(rows);
 }
 
@@ -130,6 +132,7 @@ struct work {
 /* A role that may not read the pauses can still act, so a failure is ignored. */
 static void note_holds(struct db *db, struct work w, struct description *d)
 {
+    enum { IS_SINK, NAME, STATE };
     struct db_rows *rows = NULL;
     enum status status = sql_query(db,
                                    SQL(description_holds, .keys = TEXT(w.keys), .ids = TEXT(w.ids),
@@ -141,13 +144,13 @@ static void note_holds(struct db *db, struct work w, struct description *d)
         static const char *const terms[][3] = {{"endpoint", "events", ""},
                                                {"sink", "messages", "outbox "},
                                                {"forward", "events", "forward "}};
-        const char *const *t = terms[db_true(rows, row, 0) ? 1 + d->of_forwards : 0];
-        const char *name = db_value(rows, row, 1);
+        const char *const *t = terms[db_true(rows, row, IS_SINK) ? 1 + d->of_forwards : 0];
+        const char *name = db_value(rows, row, NAME);
 
         add(d, true,
             ADVICE("%s %s is %s: its %s wait until you run hookonce %sresume %s",
                    "%s %s is %s: its %s wait until you resume it%.0s%.0s"),
-            t[0], name, db_value(rows, row, 2), t[1], t[2], name);
+            t[0], name, db_value(rows, row, STATE), t[1], t[2], name);
     }
     db_rows_free(rows);
 }
@@ -184,18 +187,19 @@ static void note_forwards(const struct events_change *change, struct description
 
 static enum status note_unforwarded(struct db *db, const struct conf *conf, struct description *d)
 {
+    enum { SECTION, EVENTS };
     struct db_rows *rows = NULL;
     enum status status =
         sql_query(db, SQL(description_unforwarded, .keys = TEXT(d->selection->keys)), &rows);
 
     for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
-        const struct conf_endpoint *e = conf_endpoint(conf, db_value(rows, row, 0));
+        const struct conf_endpoint *e = conf_endpoint(conf, db_value(rows, row, SECTION));
 
         if (e != NULL && e->wrong == NULL && e->forwards.count > 0)
             add(d, true,
                 "%s of endpoint %s never had a forward, and will not be sent: a retry runs only "
                 "their handler, if they have one%s",
-                db_value(rows, row, 1), e->name,
+                db_value(rows, row, EVENTS), e->name,
                 ADVICE(". To send them, use hookonce forward NAME --since TIME", ""));
     }
     db_rows_free(rows);
@@ -467,7 +471,7 @@ void describe_list(struct db *db, const struct events_filter *filter, struct des
             ADVICE("forward %s is paused, but its events keep their state, such as pending: to "
                    "list them, run hookonce forward list --forward %s",
                    "forward %s is paused, but its events keep their state, such as pending%.0s"),
-            db_value(rows, row, 0), db_value(rows, row, 0));
+            db_value(rows, row, DB_ONLY_COLUMN), db_value(rows, row, DB_ONLY_COLUMN));
     db_rows_free(rows);
 }
 

@@ -533,9 +533,9 @@ enum status erase_apply(struct db *db, const struct erase_plan *plan, struct act
                   &rows);
     if (status != ST_OK)
         return status;
-    snprintf(redacted.name, sizeof(redacted.name), "%s", db_value(rows, 0, 0));
-    snprintf(redacted.command, sizeof(redacted.command), "%s", db_value(rows, 1, 0));
-    redacted.note = db_value(rows, 2, 0);
+    snprintf(redacted.name, sizeof(redacted.name), "%s", db_value(rows, 0, DB_ONLY_COLUMN));
+    snprintf(redacted.command, sizeof(redacted.command), "%s", db_value(rows, 1, DB_ONLY_COLUMN));
+    redacted.note = db_value(rows, 2, DB_ONLY_COLUMN);
     status = apply_all(db, plan, &redacted, erased);
     actor->unlogged = redacted.unlogged;
     db_rows_free(rows);

@@ -212,12 +212,13 @@ static const char *receipt_keys(const struct events_change *change)
 static enum status forward_filtered(struct db *db, const struct conf *conf,
                                     const struct db_rows *filtered)
 {
+    enum { FILTERED_KEYS, FILTERED_PERIOD };
     enum status status = ST_OK;
 
     for (int i = 0; i < conf->sink_count && status == ST_OK; i++) {
         struct backfill backfill = {.sink = &conf->sinks[i],
-                                    .keys = db_value(filtered, 0, 0),
-                                    .period = db_value(filtered, 0, 1)};
+                                    .keys = db_value(filtered, 0, FILTERED_KEYS),
+                                    .period = db_value(filtered, 0, FILTERED_PERIOD)};
 
         if (backfill.sink->forwarded == NULL || backfill.sink->forwarded->wrong != NULL)
             continue;
@@ -233,6 +234,7 @@ static enum status change_forwards(struct db *db, enum events_action action, con
                                    const char *replays, const char *receipts,
                                    const struct queue_resend *resend, int64_t *changed)
 {
+    enum { QUALIFYING_IDS, FURTHER_EVENTS };
     bool skips = action == EVENTS_SKIP;
     struct db_rows *rows = NULL;
     enum status status = queue_lock(db, ids);
@@ -244,10 +246,10 @@ static enum status change_forwards(struct db *db, enum events_action action, con
                               .takes_skipped = BOOL(action == EVENTS_RETRY_IGNORED),
                               .receipts = TEXT(receipts)),
                           &rows);
-    if (status == ST_OK && db_value(rows, 0, 0) != NULL) {
-        *changed += db_number(rows, 0, 1);
-        status = skips ? queue_skip(db, db_value(rows, 0, 0), NULL)
-                       : queue_retry(db, db_value(rows, 0, 0), NULL, resend);
+    if (status == ST_OK && db_value(rows, 0, QUALIFYING_IDS) != NULL) {
+        *changed += db_number(rows, 0, FURTHER_EVENTS);
+        status = skips ? queue_skip(db, db_value(rows, 0, QUALIFYING_IDS), NULL)
+                       : queue_retry(db, db_value(rows, 0, QUALIFYING_IDS), NULL, resend);
     }
     db_rows_free(rows);
     return status;
@@ -291,6 +293,7 @@ static enum status skip_failures(struct db *db, const struct selection *selectio
 enum status events_write(struct db *db, const struct events_change *change, const char *note,
                          int64_t *changed)
 {
+    enum { CHANGED, CHANGED_KEYS };
     bool skips = change->action == EVENTS_SKIP;
     char period[EVENTS_PERIOD_MAX];
     struct db_rows *rows = NULL;
@@ -302,8 +305,8 @@ enum status events_write(struct db *db, const struct events_change *change, cons
                               .note = TEXT(skips ? note : "requeued by retry")),
                        &rows);
     if (status == ST_OK) {
-        *changed = db_number(rows, 0, 0);
-        status = write_forwards(db, change, db_value(rows, 0, 1), changed);
+        *changed = db_number(rows, 0, CHANGED);
+        status = write_forwards(db, change, db_value(rows, 0, CHANGED_KEYS), changed);
     }
     db_rows_free(rows);
     if (status == ST_OK && skips)

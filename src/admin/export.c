@@ -81,7 +81,7 @@ static enum status shortest_period(const struct scan *scan, int64_t *receipts)
     db_bool(&params, filter->state != NULL || filter->cause != NULL);
     status = db_query(scan->db, overhead_sql, &params, &rows);
     if (status == ST_OK)
-        *receipts = FEWEST_RECEIPTS + db_number(rows, 0, 0);
+        *receipts = FEWEST_RECEIPTS + db_number(rows, 0, DB_ONLY_COLUMN);
     db_rows_free(rows);
     return status;
 }

@@ -36,14 +36,16 @@ bool messages_resends(const struct message_filter *filter)
 
 static void write_kinds(const struct conf_sink *sink, const struct db_rows *rows, struct buf *kinds)
 {
+    enum { AGGREGATE_TYPE, EVENT_TYPE };
     const struct jsonbuild root = jsonbuild_array(jsonbuild_append(kinds), NULL);
 
     for (int row = 0; row < db_rows_count(rows); row++) {
-        if (conf_sink_takes(sink, db_value(rows, row, 0), db_value(rows, row, 1), "")) {
+        if (conf_sink_takes(sink, db_value(rows, row, AGGREGATE_TYPE),
+                            db_value(rows, row, EVENT_TYPE), "")) {
             const struct jsonbuild kind = jsonbuild_array(root, NULL);
 
-            jsonbuild_text(kind, NULL, db_value(rows, row, 0));
-            jsonbuild_text(kind, NULL, db_value(rows, row, 1));
+            jsonbuild_text(kind, NULL, db_value(rows, row, AGGREGATE_TYPE));
+            jsonbuild_text(kind, NULL, db_value(rows, row, EVENT_TYPE));
         }
     }
 }
@@ -303,6 +305,7 @@ enum status messages_count_states(struct db *db, enum message_action action,
 enum status messages_count_excluded(struct db *db, const struct message_filter *filter,
                                     struct messages_excluded *excluded)
 {
+    enum { SUPERSEDED, REDACTED, SENDING };
     struct message_filter with_sending = *filter;
     char states[sizeof(MESSAGE_STATES) * 2];
     struct db_rows *rows;
@@ -315,8 +318,9 @@ enum status messages_count_excluded(struct db *db, const struct message_filter *
     status =
         summarize(db, &actions[MESSAGES_RETRY], &with_sending, NULL, messages_excluded_sql, &rows);
     if (status == ST_OK)
-        *excluded = (struct messages_excluded){db_number(rows, 0, 0), db_number(rows, 0, 1),
-                                               db_number(rows, 0, 2)};
+        *excluded =
+            (struct messages_excluded){db_number(rows, 0, SUPERSEDED), db_number(rows, 0, REDACTED),
+                                       db_number(rows, 0, SENDING)};
     db_rows_free(rows);
     return status;
 }

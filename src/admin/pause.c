@@ -86,8 +86,9 @@ enum status pause_endpoint(struct db *db, const char *endpoint, struct actor *ac
     if (status == ST_OK)
         status = hold_queued(db, endpoint);
     if (status == ST_OK)
-        status = await_none(db, SQL(pause_writing, .writers = TEXT(db_value(writers, 0, 0))), until,
-                            &result->settled);
+        status = await_none(
+            db, SQL(pause_writing, .writers = TEXT(db_value(writers, 0, DB_ONLY_COLUMN))), until,
+            &result->settled);
     if (result->settled)
         status = await_none(db, pause_sending_sql, PARAMS(pause, .endpoint = TEXT(endpoint)), until,
                             &result->settled);
@@ -145,9 +146,11 @@ static enum status apply_claimed(struct resume *r, const struct claims *claims)
 
 static enum status apply_held(struct resume *r, const struct db_rows *rows, int row)
 {
-    const struct event event = {.id = db_value(rows, row, 2)};
-    const struct receipt receipt = {
-        .provider = db_value(rows, row, 0), .endpoint = db_value(rows, row, 1), .event = &event};
+    enum { PROVIDER, ENDPOINT, EVENT_ID };
+    const struct event event = {.id = db_value(rows, row, EVENT_ID)};
+    const struct receipt receipt = {.provider = db_value(rows, row, PROVIDER),
+                                    .endpoint = db_value(rows, row, ENDPOINT),
+                                    .event = &event};
     struct claims claims;
     enum status status;
 
@@ -203,8 +206,8 @@ static enum status try_lift(struct resume *r, bool release)
     status = db_batch(r->db, &limits, statements, ARRAY_LEN(statements), rows);
     if (status != ST_OK)
         return status;
-    r->result->queued += db_number(rows[1], 0, 0);
-    r->result->finished = db_true(rows[2], 0, 0);
+    r->result->queued += db_number(rows[1], 0, DB_ONLY_COLUMN);
+    r->result->finished = db_true(rows[2], 0, DB_ONLY_COLUMN);
     if (release && !r->result->finished) /* lets the waiting deliveries through */
         clock_jitter(YIELD_MS, 2 * YIELD_MS, INT64_MAX);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)

@@ -19,15 +19,15 @@ static enum status read_written(struct db *db, const struct db_rows *counts,
                                 const struct receive_result *result, struct preview *preview)
 {
     struct db_rows *query = NULL;
-    enum status status =
-        db_query(db, SQL(preview_written, .earlier = TEXT(db_value(counts, 0, 0))), &query);
+    enum status status = db_query(
+        db, SQL(preview_written, .earlier = TEXT(db_value(counts, 0, DB_ONLY_COLUMN))), &query);
 
     preview->handler = PREVIEW_RAN;
     preview->outcome = result->outcome;
     if (result->outcome == OUTCOME_PARKED)
         snprintf(preview->error, sizeof(preview->error), "%s", result->parked.why);
-    if (status == ST_OK && db_value(query, 0, 0) != NULL)
-        status = db_query(db, db_value(query, 0, 0), NULL, &preview->written);
+    if (status == ST_OK && db_value(query, 0, DB_ONLY_COLUMN) != NULL)
+        status = db_query(db, db_value(query, 0, DB_ONLY_COLUMN), NULL, &preview->written);
     db_rows_free(query);
     return status;
 }

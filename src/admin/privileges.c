@@ -41,7 +41,7 @@ enum status privileges_grant(struct db *db, unsigned roles, const char *name)
         status = db_query(db, "SELECT quote_ident($1)", &params, &quoted);
     if (status == ST_OK) {
         buf_text(&sql, schema_close_functions_sql);
-        privileges_write(roles, db_value(quoted, 0, 0), &sql);
+        privileges_write(roles, db_value(quoted, 0, DB_ONLY_COLUMN), &sql);
         buf_text(&sql, schema_usage_sql);
         status = buf_failed(&sql) ? ST_NOMEM : db_script(db, sql.data);
     }

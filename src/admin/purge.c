@@ -78,10 +78,13 @@ static const char dispatched_sql[] =
     "        OR EXISTS (SELECT FROM outbox WHERE delivered_to IS NOT NULL OR published_at = 'infinity'\n"
     "                                         OR routing IS NOT NULL AND sink IS NULL))::integer";
 
+enum { AGGREGATE_TYPE, EVENT_TYPE };
+
 static bool is_taken(const struct conf *conf, const struct db_rows *kinds, int row)
 {
     for (int i = 0; i < conf->sink_count; i++) {
-        if (conf_sink_takes(&conf->sinks[i], db_value(kinds, row, 0), db_value(kinds, row, 1), ""))
+        if (conf_sink_takes(&conf->sinks[i], db_value(kinds, row, AGGREGATE_TYPE),
+                            db_value(kinds, row, EVENT_TYPE), ""))
             return true;
     }
     return false;
@@ -94,8 +97,8 @@ static void add_taken_kinds(struct jsonbuild out, const struct conf *conf,
         if (is_taken(conf, kinds, row)) {
             const struct jsonbuild kind = jsonbuild_array(out, NULL);
 
-            jsonbuild_text(kind, NULL, db_value(kinds, row, 0));
-            jsonbuild_text(kind, NULL, db_value(kinds, row, 1));
+            jsonbuild_text(kind, NULL, db_value(kinds, row, AGGREGATE_TYPE));
+            jsonbuild_text(kind, NULL, db_value(kinds, row, EVENT_TYPE));
         }
     }
 }
@@ -145,6 +148,7 @@ static void bind_step(struct db_params *params, const struct purge *purge, enum 
 static enum status run_step(struct db *db, const struct purge_step *step, struct purge *purge,
                             const struct sinks *sinks)
 {
+    enum { DELETED, NEXT_START };
     int64_t from = 0;
     bool more = true;
     enum status status = ST_OK;
@@ -157,9 +161,9 @@ static enum status run_step(struct db *db, const struct purge_step *step, struct
         status = run_batch(db, step->sql, &params, &rows);
         if (status != ST_OK)
             return status;
-        purge->counts[step->count] += db_number(rows, 0, 0);
-        more = db_value(rows, 0, 1) != NULL;
-        from = db_number(rows, 0, 1);
+        purge->counts[step->count] += db_number(rows, 0, DELETED);
+        more = db_value(rows, 0, NEXT_START) != NULL;
+        from = db_number(rows, 0, NEXT_START);
         db_rows_free(rows);
     }
     return status;
@@ -182,6 +186,7 @@ static enum status run_steps(struct db *db, struct purge *purge)
 
 static enum status purge_batch(struct db *db, struct purge *purge, int64_t first_block)
 {
+    enum { PAYLOADS, RECEIPTS };
     struct db_rows *rows;
     enum status status = run_batch(db,
                                    SQL(purge_receipts, .first_block = INT(first_block),
@@ -191,8 +196,8 @@ static enum status purge_batch(struct db *db, struct purge *purge, int64_t first
                                    &rows);
 
     if (status == ST_OK) {
-        purge->counts[PURGED_PAYLOADS] += db_number(rows, 0, 0);
-        purge->counts[PURGED_RECEIPTS] += db_number(rows, 0, 1);
+        purge->counts[PURGED_PAYLOADS] += db_number(rows, 0, PAYLOADS);
+        purge->counts[PURGED_RECEIPTS] += db_number(rows, 0, RECEIPTS);
         purge->batches_done++;
     }
     db_rows_free(rows);
@@ -216,7 +221,8 @@ static enum status purge_receipts(struct db *db, struct purge *purge)
     found = status == ST_OK ? db_rows_count(starts) : 0;
     purge->batches = found > 0 ? found : 1;
     while (status == ST_OK && purge->batches_done < purge->batches && !stop_requested()) {
-        status = purge_batch(db, purge, found > 0 ? db_number(starts, purge->batches_done, 0) : 0);
+        status = purge_batch(
+            db, purge, found > 0 ? db_number(starts, purge->batches_done, DB_ONLY_COLUMN) : 0);
         if (purge->progress != NULL)
             purge->progress(purge, purge->context);
     }
@@ -233,6 +239,7 @@ static const char count_variants_sql[] =
 
 static enum status count_variants(struct db *db, struct purge *purge, int64_t *due)
 {
+    enum { PENDING, DUE };
     struct db_params params = {0};
     struct db_rows *rows;
     enum status status;
@@ -241,8 +248,8 @@ static enum status count_variants(struct db *db, struct purge *purge, int64_t *d
     db_int(&params, purge->seconds[KEEP_RECEIPTS]);
     status = sql_query(db, count_variants_sql, &params, &rows);
     if (status == ST_OK) {
-        purge->pending_variants = db_number(rows, 0, 0);
-        *due = db_number(rows, 0, 1);
+        purge->pending_variants = db_number(rows, 0, PENDING);
+        *due = db_number(rows, 0, DUE);
     }
     db_rows_free(rows);
     return status;

@@ -111,9 +111,11 @@ static enum status compare(struct db *db, const char *ending, const struct repai
                 : repair_query(
                       db, sql.data,
                       PARAMS(repair, .migrations = TEXT(json.data),
-                             .recorded = TEXT(versions != NULL ? db_value(versions, 0, 0) : "{}"),
+                             .recorded = TEXT(
+                                 versions != NULL ? db_value(versions, 0, DB_ONLY_COLUMN) : "{}"),
                              .filled = TEXT(filled), .recreate = BOOL(repair->recreate),
-                             .origins = TEXT(origins != NULL ? db_value(origins, 0, 0) : NULL)),
+                             .origins = TEXT(origins != NULL ? db_value(origins, 0, DB_ONLY_COLUMN)
+                                                             : NULL)),
                       plan);
     buf_release(&sql);
     buf_release(&json);
@@ -133,7 +135,7 @@ static enum status plan_with_rows(struct db *db, const struct repair *repair, st
     if (status != ST_OK)
         return status;
     db_rows_free(*plan);
-    status = compare(db, repair_plan_sql, repair, db_value(filled, 0, 0), plan);
+    status = compare(db, repair_plan_sql, repair, db_value(filled, 0, DB_ONLY_COLUMN), plan);
     db_rows_free(filled);
     return status;
 }
@@ -158,7 +160,7 @@ enum status repair_check(struct db *db, struct repair *repair)
 {
     struct db_rows *plan;
     enum status status = compare(db, repair_intact_sql, repair, NULL, &plan);
-    bool done = status != ST_OK || db_true(plan, 0, 0);
+    bool done = status != ST_OK || db_true(plan, 0, DB_ONLY_COLUMN);
 
     db_rows_free(plan);
     if (done)

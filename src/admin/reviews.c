@@ -129,6 +129,7 @@ enum status reviews_groups(struct db *db, const struct review_filter *filter, st
 enum status reviews_resolve(struct db *db, int64_t id, struct actor *actor,
                             enum review_result *result)
 {
+    enum { RESOLVED, IS_PAUSE };
     struct db_rows *rows;
     int64_t changed = 0;
     enum status status = audit_begin(db, actor, "");
@@ -137,10 +138,10 @@ enum status reviews_resolve(struct db *db, int64_t id, struct actor *actor,
         return status;
     status = db_query(db, SQL(reviews_resolve, .id = INT(id), .note = TEXT(actor->note)), &rows);
     if (status == ST_OK) {
-        changed = db_number(rows, 0, 0);
-        *result = changed > 0           ? REVIEW_RESOLVED
-                  : db_true(rows, 0, 1) ? REVIEW_IS_PAUSE
-                                        : REVIEW_NOT_OPEN;
+        changed = db_number(rows, 0, RESOLVED);
+        *result = changed > 0                  ? REVIEW_RESOLVED
+                  : db_true(rows, 0, IS_PAUSE) ? REVIEW_IS_PAUSE
+                                               : REVIEW_NOT_OPEN;
     }
     db_rows_free(rows);
     return audit_end(db, actor, status, &changed);

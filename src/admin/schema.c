@@ -29,7 +29,8 @@ static enum status query_with(query_fn *query, struct db *db, const char *sql,
 {
     enum status status = query(db, sql, PARAMS(session, .schema = TEXT(db_schema(db))), rows);
 
-    if (status == ST_OK && (db_rows_count(*rows) == 0 || db_value(*rows, 0, 0) == NULL)) {
+    if (status == ST_OK &&
+        (db_rows_count(*rows) == 0 || db_value(*rows, 0, DB_ONLY_COLUMN) == NULL)) {
         db_rows_free(*rows);
         *rows = NULL;
     }
@@ -50,7 +51,7 @@ static enum status query_bool(struct db *db, const char *sql, const struct db_pa
 
     if (status != ST_OK)
         return status;
-    value = db_rows_count(rows) > 0 ? db_value(rows, 0, 0) : NULL;
+    value = db_rows_count(rows) > 0 ? db_value(rows, 0, DB_ONLY_COLUMN) : NULL;
     *yes = value != NULL && value[0] != 'f';
     db_rows_free(rows);
     return ST_OK;
@@ -92,7 +93,7 @@ static enum status create_schema(struct db *db)
     enum status status = db_schema(db) != NULL ? query_schema(db, schema_create_sql, &rows) : ST_OK;
 
     if (rows != NULL)
-        status = db_script(db, db_value(rows, 0, 0));
+        status = db_script(db, db_value(rows, 0, DB_ONLY_COLUMN));
     db_rows_free(rows);
     return status;
 }

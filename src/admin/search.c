@@ -46,6 +46,7 @@ static enum status find_failures(struct db *db, const char *word, struct db_rows
 
 enum status search_window_find(struct db *db, int64_t until, struct search_window *window)
 {
+    enum { INDEXED_UNTIL, OLDEST };
     char time[EVENTS_TIME_MAX];
     struct db_rows *rows = NULL;
     enum status status;
@@ -57,8 +58,8 @@ enum status search_window_find(struct db *db, int64_t until, struct search_windo
                             .bytes = INT(WINDOW_BYTES)),
                         &rows);
     if (status == ST_OK && db_rows_count(rows) > 0) {
-        window->indexed_until = db_number(rows, 0, 0);
-        window->since = db_number(rows, 0, 1);
+        window->indexed_until = db_number(rows, 0, INDEXED_UNTIL);
+        window->since = db_number(rows, 0, OLDEST);
     }
     db_rows_free(rows);
     return status;
@@ -84,7 +85,8 @@ enum status search_receipts(struct db *db, const struct search_filter *filter,
             PARAMS(search, .word = TEXT(filter->word), .limit = INT(filter->limit),
                    .offset = INT(filter->offset), .anywhere = TEXT(pattern.anywhere.data),
                    .delimited = TEXT(pattern.delimited.data),
-                   .failures = TEXT(failures != NULL ? db_value(failures, 0, 0) : NULL),
+                   .failures =
+                       TEXT(failures != NULL ? db_value(failures, 0, DB_ONLY_COLUMN) : NULL),
                    .since = TEXT(events_format_time(window == NULL ? 0 : window->since, since)),
                    .until = TEXT(events_format_time(window == NULL ? 0 : window->until, until)),
                    .most_ids = INT(window == NULL ? INT64_MAX : WINDOW_IDS)),

@@ -103,6 +103,7 @@ static enum status report_with_detail(struct db *db, enum status status, const c
  * is missing. */
 static enum status explain_failure(struct db *db, enum status status)
 {
+    enum { EXPLANATION, NEEDS_OTHER_ROLE };
     char error[DB_ERROR_MAX];
     struct db_rows *rows;
 
@@ -113,8 +114,8 @@ static enum status explain_failure(struct db *db, enum status status)
         return report_with_detail(db, status, error);
     if (!db_failed_with(db, SQLSTATE_NO_PRIVILEGE) || schema_explain_denial(db, &rows) != ST_OK)
         return cmd_fail(status, "%s: %s", status_text(status), error);
-    status = cmd_fail(status, "%s%s: %s", db_value(rows, 0, 0),
-                      db_true(rows, 0, 1) ? ADVICE(" (--database)", "") : "", error);
+    status = cmd_fail(status, "%s%s: %s", db_value(rows, 0, EXPLANATION),
+                      db_true(rows, 0, NEEDS_OTHER_ROLE) ? ADVICE(" (--database)", "") : "", error);
     db_rows_free(rows);
     return status;
 }
@@ -126,7 +127,7 @@ static enum status build_index(struct db *db)
     enum status status = schema_next_index(db, &rows);
 
     while (status == ST_OK && rows != NULL) {
-        const char *step = db_value(rows, 0, 0);
+        const char *step = db_value(rows, 0, DB_ONLY_COLUMN);
 
         fprintf(stderr, "hookonce: deliveries continue during %s\n", step);
         status = db_script(db, step);

@@ -190,7 +190,7 @@ static bool lacks_inbox(const char *url)
     db_until(db, clock_ms() + PROBE_MS);
     db_require_schema(db, false);
     lacks = db_ready(db) == ST_OK && db_query(db, has_inbox_sql, &none, &rows) == ST_OK &&
-            !db_true(rows, 0, 0);
+            !db_true(rows, 0, DB_ONLY_COLUMN);
     db_rows_free(rows);
     db_free(db);
     return lacks;

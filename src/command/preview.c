@@ -62,7 +62,7 @@ void preview_print(const struct preview *preview)
         print_written(preview->written);
     }
     for (int row = 0; preview->forwards != NULL && row < db_rows_count(preview->forwards); row++)
-        printf("would be forwarded to %s\n", db_value(preview->forwards, row, 0));
+        printf("would be forwarded to %s\n", db_value(preview->forwards, row, DB_ONLY_COLUMN));
 }
 
 enum status preview_print_json(const struct preview *preview)

@@ -28,7 +28,8 @@ static void add_verdict(struct page *p, const struct preview *preview)
     else
         action_report(p, true, "The event would be processed.");
     for (int row = 0; row < db_rows_count(preview->forwards); row++)
-        action_report(p, true, "It would be forwarded to %s.", db_value(preview->forwards, row, 0));
+        action_report(p, true, "It would be forwarded to %s.",
+                      db_value(preview->forwards, row, DB_ONLY_COLUMN));
 }
 
 /* Leaves out the columns that are null. */

@@ -152,7 +152,7 @@ static enum status look_up_refetched(struct db *db, struct request *r)
                        .payload = JSON(r->event.text)));
 
     if (status == ST_OK && db_rows_count(r->key_rows) > 0)
-        r->keys[0] = db_value(r->key_rows, 0, 0);
+        r->keys[0] = db_value(r->key_rows, 0, DB_ONLY_COLUMN);
     return status;
 }
 

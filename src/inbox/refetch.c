@@ -47,7 +47,7 @@ static enum status replace(struct db *db, const struct conf_endpoint *endpoint,
                           &request);
     *stored = status == ST_OK && db_rows_count(request) > 0;
     if (*stored)
-        status = receive(db, endpoint, fetched, db_value(request, 0, 0));
+        status = receive(db, endpoint, fetched, db_value(request, 0, DB_ONLY_COLUMN));
     db_rows_free(request);
     return status;
 }

@@ -82,7 +82,7 @@ static enum status claim_signature(struct db *db, const struct request *r)
     db_text(&params, scope_of(r->endpoint));
     db_bytes(&params, former, digest_len(DIGEST_SHA256));
     status = db_transaction(db, &inbox_limits, claim_sql, &params, &rows);
-    if (status == ST_OK && strict && db_true(rows, 0, 0))
+    if (status == ST_OK && strict && db_true(rows, 0, DB_ONLY_COLUMN))
         status = ST_SIG_REUSED;
     db_rows_free(rows);
     return status;

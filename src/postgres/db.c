@@ -343,7 +343,7 @@ enum status db_count(struct db *db, const char *sql, const struct db_params *par
     enum status status = db_query(db, sql, params, &rows);
 
     if (status == ST_OK)
-        *count = db_number(rows, 0, 0);
+        *count = db_number(rows, 0, DB_ONLY_COLUMN);
     db_rows_free(rows);
     return status;
 }

@@ -66,12 +66,12 @@ enum status policies_refresh(struct db *db, policies_query *query)
         return ST_OK;
     gate->off = true;
     status = make_test(db, query, &test);
-    if (status == ST_OK && db_value(test, 0, 0) != NULL)
-        status = query(db, db_value(test, 0, 0), NULL, &hidden);
+    if (status == ST_OK && db_value(test, 0, DB_ONLY_COLUMN) != NULL)
+        status = query(db, db_value(test, 0, DB_ONLY_COLUMN), NULL, &hidden);
     gate->off = false;
     if (status == ST_OK) {
         snprintf(gate->hidden, sizeof(gate->hidden), "%s",
-                 hidden != NULL ? db_value(hidden, 0, 0) : "");
+                 hidden != NULL ? db_value(hidden, 0, DB_ONLY_COLUMN) : "");
         gate->refresh_at = clock_ms() + REFRESH_MS;
     }
     db_rows_free(hidden);

@@ -6,6 +6,7 @@
 void lost_attempts_record(struct db *db, const char *sql, const struct db_params *params,
                           bool drain)
 {
+    enum { SINCE, UNTIL };
     static const struct db_limits limits = {
         .statement_ms = 2000, .lock_ms = 500, .by_index = true, .expendable = true};
     const int left = clock_left(db_deadline(db));
@@ -15,11 +16,12 @@ void lost_attempts_record(struct db *db, const char *sql, const struct db_params
     for (int row = 0; status == ST_OK && row < db_rows_count(leases); row++) {
         struct db_rows *none = NULL;
 
-        status = db_transaction(
-            db, &limits,
-            SQL(lost_attempts_process, .kind = TEXT(drain ? "killed with drain" : "killed"),
-                .since = TEXT(db_value(leases, row, 0)), .until = TEXT(db_value(leases, row, 1))),
-            &none);
+        status = db_transaction(db, &limits,
+                                SQL(lost_attempts_process,
+                                    .kind = TEXT(drain ? "killed with drain" : "killed"),
+                                    .since = TEXT(db_value(leases, row, SINCE)),
+                                    .until = TEXT(db_value(leases, row, UNTIL))),
+                                &none);
         db_rows_free(none);
     }
     db_rows_free(leases);

@@ -109,6 +109,7 @@ static enum status process_next(const struct queue *q, int *count)
 enum status queue_look_query(struct db *db, const char *sql, struct queue_outlook *outlook,
                              struct db_rows **rows)
 {
+    enum { IS_DUE, NEXT_DUE_MS };
     static const struct db_limits limits = {
         .statement_ms = 5000, .lock_ms = 2000, .fixed_plan = true, .expendable = true};
     /* A responder's session, in which a drain runs, also accepts the previous schema. */
@@ -119,9 +120,10 @@ enum status queue_look_query(struct db *db, const char *sql, struct queue_outloo
         status = db_transaction(db, &limits, sql, NULL, rows);
     if (status != ST_OK)
         return status;
-    outlook->due = db_true(*rows, 0, 0);
-    outlook->next_due =
-        db_value(*rows, 0, 1) != NULL ? clock_ms() + db_number(*rows, 0, 1) : INT64_MAX;
+    outlook->due = db_true(*rows, 0, IS_DUE);
+    outlook->next_due = db_value(*rows, 0, NEXT_DUE_MS) != NULL
+                            ? clock_ms() + db_number(*rows, 0, NEXT_DUE_MS)
+                            : INT64_MAX;
     return ST_OK;
 }
 

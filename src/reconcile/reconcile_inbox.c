@@ -69,12 +69,14 @@ void reconcile_seen_types_free(struct reconcile_seen_types *seen_types)
 static const char thin_binding_sql[] =
     "SELECT count(*) > 0 FROM webhook_handlers WHERE provider = 'stripe' AND event_type ~ '^v[12][.]'";
 
+enum { SEEN_TYPE, SEEN_LIVEMODE, SEEN_FIRST, SEEN_CONNECTED };
+
 static enum status has_thin_binding(struct reconcile *r, bool *has)
 {
     struct db_rows *rows = NULL;
     enum status status = reconcile_query(r, thin_binding_sql, NULL, &rows);
 
-    *has = status == ST_OK && db_true(rows, 0, 0);
+    *has = status == ST_OK && db_true(rows, 0, SEEN_TYPE);
     db_rows_free(rows);
     return status;
 }
@@ -85,7 +87,7 @@ enum status reconcile_had_thin(struct reconcile *r, bool *had)
 
     *had = false;
     for (int i = 0; status == ST_OK && i < r->seen_types->count; i++)
-        *had = *had || reconcile_is_thin(db_value(r->seen_types->rows, i, 0));
+        *had = *had || reconcile_is_thin(db_value(r->seen_types->rows, i, DB_ONLY_COLUMN));
     return status != ST_OK || *had || subscriptions_known(r->subscriptions)
                ? status
                : has_thin_binding(r, had);
@@ -98,10 +100,11 @@ static bool type_seen_before(const struct reconcile *r, const struct provider_ev
     const struct db_rows *rows = r->seen_types->rows;
 
     for (int i = 0; i < r->seen_types->count; i++) {
-        if (strcmp(db_value(rows, i, 0), event->type) == 0 &&
-            (int)db_number(rows, i, 1) == event->livemode &&
-            (db_true(rows, i, 3) == (r->account != NULL) || reconcile_is_thin(event->type)))
-            return r->since_given || db_number(rows, i, 2) <= event->created;
+        if (strcmp(db_value(rows, i, SEEN_TYPE), event->type) == 0 &&
+            (int)db_number(rows, i, SEEN_LIVEMODE) == event->livemode &&
+            (db_true(rows, i, SEEN_CONNECTED) == (r->account != NULL) ||
+             reconcile_is_thin(event->type)))
+            return r->since_given || db_number(rows, i, SEEN_FIRST) <= event->created;
     }
     return false;
 }
@@ -186,6 +189,7 @@ static enum status classify_missing(struct reconcile *r, struct provider_event *
 
 enum status reconcile_compare(struct reconcile *r, struct provider_event *events, int count)
 {
+    enum { POSITION, IS_WANTED };
     struct db_rows *rows = NULL;
     struct buf json, types, others, siblings;
     enum status status;
@@ -211,8 +215,8 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
                                   .other_endpoints = TEXT(others.data == NULL ? "" : others.data)),
                               &rows);
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
-        status = classify_missing(r, &events[(int)db_number(rows, i, 0)],
-                                  db_value(rows, i, 1)[0] == 't');
+        status = classify_missing(r, &events[(int)db_number(rows, i, POSITION)],
+                                  db_value(rows, i, IS_WANTED)[0] == 't');
     db_rows_free(rows);
     buf_release(&json);
     buf_release(&types);
@@ -274,7 +278,7 @@ enum status reconcile_check_version(struct reconcile *r, const struct provider_e
             &rows);
         if (status != ST_OK)
             return status;
-        usual = db_value(rows, 0, 0);
+        usual = db_value(rows, 0, DB_ONLY_COLUMN);
         snprintf(r->usual_version, sizeof(r->usual_version), "%s", usual == NULL ? "-" : usual);
         db_rows_free(rows);
     }

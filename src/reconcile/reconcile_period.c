@@ -21,14 +21,16 @@ static const char *since_advice(void)
 
 static enum status read_receipts(struct reconcile *r, struct history *h)
 {
+    enum { FIRST, LAST, KEPT, MAY_RECORD, COVERED_FROM, COVERED_UNTIL };
     struct db_rows *rows = NULL;
     enum status status = reconcile_query(
         r, SQL(reconcile_receipts, .reconciled = reconcile_bind(r), .since = INT(r->since)), &rows);
 
     if (status == ST_OK) {
-        *h = (struct history){db_number(rows, 0, 0), db_number(rows, 0, 1), db_number(rows, 0, 2),
-                              db_number(rows, 0, 4), db_number(rows, 0, 5)};
-        r->may_record = db_true(rows, 0, 3);
+        *h = (struct history){db_number(rows, 0, FIRST), db_number(rows, 0, LAST),
+                              db_number(rows, 0, KEPT), db_number(rows, 0, COVERED_FROM),
+                              db_number(rows, 0, COVERED_UNTIL)};
+        r->may_record = db_true(rows, 0, MAY_RECORD);
         r->was_covered = h->covered_until != 0;
     }
     db_rows_free(rows);
@@ -45,7 +47,7 @@ static enum status refine_gap(struct reconcile *r, struct history *h)
                                          &rows);
 
     if (status == ST_OK)
-        h->gap = db_number(rows, 0, 0);
+        h->gap = db_number(rows, 0, DB_ONLY_COLUMN);
     db_rows_free(rows);
     return status;
 }

@@ -62,7 +62,7 @@ enum status reconcile_shortfall(struct reconcile *r, const struct shortfall *s)
              s->type != NULL ? s->type : "");
     buf_format(&r->subjects, "%s\n", subject);
     status = reconcile_query(r, SQL(reconcile_accepted, .shortfall = shortfall), &rows);
-    if (status == ST_OK && (s->is_failure || !db_true(rows, 0, 0))) {
+    if (status == ST_OK && (s->is_failure || !db_true(rows, 0, DB_ONLY_COLUMN))) {
         r->shortfalls++;
         status = r->dry_run ? ST_OK : open_review(r, s, shortfall);
     }

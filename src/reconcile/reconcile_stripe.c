@@ -450,8 +450,9 @@ static enum status store_object(struct reconcile *r, const char *event_id, const
 /* Fetches one object. Returns ST_OK unless the other requests would fail in the same way. */
 static enum status fetch_object(struct reconcile *r, const struct db_rows *rows, int i)
 {
-    const char *id = db_value(rows, i, 0), *path = db_value(rows, i, 2);
-    const char *context = db_value(rows, i, 3);
+    enum { EVENT_ID, TYPE, OBJECT_PATH, CONTEXT };
+    const char *id = db_value(rows, i, EVENT_ID), *path = db_value(rows, i, OBJECT_PATH);
+    const char *context = db_value(rows, i, CONTEXT);
     struct web_response response = {.code = 0};
     struct buf url, headers;
     enum status status;
@@ -469,7 +470,7 @@ static enum status fetch_object(struct reconcile *r, const struct db_rows *rows,
         status = store_object(r, id, &response.body);
     r->done += status == ST_OK;
     r->failed += status != ST_OK;
-    r->report(r->to, id, db_value(rows, i, 1), status == ST_OK ? "fetched" : r->error);
+    r->report(r->to, id, db_value(rows, i, TYPE), status == ST_OK ? "fetched" : r->error);
     if (status == ST_REFUSED && !reconcile_failure_is_general(&response))
         status = ST_OK;
     buf_release(&response.body);

@@ -110,7 +110,7 @@ static enum status write_last_events(struct record_list *events, int count, stru
     }
     status = db_batch(db, &limits, statements, count, rows);
     for (int i = 0; i < count; i++) {
-        *open += status == ST_OK && db_true(rows[i], 0, 0);
+        *open += status == ST_OK && db_true(rows[i], 0, DB_ONLY_COLUMN);
         db_rows_free(rows[i]);
     }
     if (status == ST_OK)
@@ -135,7 +135,7 @@ static enum status count_open_failures(struct db *db, const struct record_list *
         due = due || has_random_id(&all[i]);
     if (status == ST_OK && due &&
         db_transaction(db, &limits, failed_events_settle_sql, NULL, &rows) == ST_OK)
-        *open -= db_number(rows, 0, 0);
+        *open -= db_number(rows, 0, DB_ONLY_COLUMN);
     db_rows_free(rows);
     return status;
 }
@@ -325,13 +325,15 @@ struct privileges {
 /* Reports none if the query fails, because the command's own queries will report that failure. */
 static struct privileges read_privileges(struct db *db)
 {
+    enum { WRITES_COUNTS, ADDS_FAILED_EVENTS };
     struct privileges privileges = {false, false};
     int64_t deadline = db_deadline(db);
     struct db_rows *rows = NULL;
 
     db_until(db, clock_ms() + WRITE_MS);
     if (db_ready(db) == ST_OK && db_query(db, privileges_sql, NULL, &rows) == ST_OK)
-        privileges = (struct privileges){db_true(rows, 0, 0), db_true(rows, 0, 1)};
+        privileges = (struct privileges){db_true(rows, 0, WRITES_COUNTS),
+                                         db_true(rows, 0, ADDS_FAILED_EVENTS)};
     db_rows_free(rows);
     db_until(db, deadline);
     return privileges;

@@ -280,8 +280,8 @@ static enum status apply_claim(struct db *db, const struct claim_policy *policy,
         status = db_transaction(db, &policy->limits,
                                 SQL(claim_payload, .receipt_key = bind_key(claims, i)), &stored);
     if (status == ST_OK)
-        status =
-            restore(claims, i, stored != NULL ? db_value(stored, 0, 0) : payload, &event, &receipt);
+        status = restore(claims, i, stored != NULL ? db_value(stored, 0, DB_ONLY_COLUMN) : payload,
+                         &event, &receipt);
     if (status == ST_OK)
         status = apply_restored(db, policy, recalls, &receipt, &event, &applied);
     *result = (struct work_result){

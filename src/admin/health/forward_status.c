@@ -28,7 +28,7 @@ void forward_destination(const struct conf_sink *sink, char out[SINK_DESTINATION
 static bool has_confirmed(const struct db_rows *confirming, const char *sink)
 {
     for (int row = 0; row < db_rows_count(confirming); row++) {
-        if (strcmp(db_value(confirming, row, 0), sink) == 0)
+        if (strcmp(db_value(confirming, row, DB_ONLY_COLUMN), sink) == 0)
             return true;
     }
     return false;

@@ -56,7 +56,7 @@ static int64_t purge_age(const struct db_rows *purges)
     long ms;
 
     for (int row = 0; purges != NULL && row < db_rows_count(purges); row++) {
-        const char *text = db_value(purges, row, 0);
+        const char *text = db_value(purges, row, DB_ONLY_COLUMN);
 
         if (text == NULL || !conf_time(text, &ms))
             ms = conf_retention(NULL, KEEP_PAYLOADS) * 1000L;

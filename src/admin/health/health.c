@@ -32,20 +32,21 @@ void health_init(struct health *health)
 
 static enum status load_session(struct health *h, struct db *db)
 {
+    enum { NOW, DATABASE, STANDBY, PAYLOADS, CONDITIONS, CORRECTIONS, PURGES };
     struct db_rows *rows;
     enum status status = health_query(h, db, health_session_sql, NULL, &rows);
 
     if (status != ST_OK)
         return status;
-    h->now = db_number(rows, 0, 0);
-    h->database = db_value(rows, 0, 1);
-    h->standby = db_true(rows, 0, 2);
-    h->readable.payloads = db_true(rows, 0, 3);
-    h->readable.conditions = db_true(rows, 0, 4);
-    h->readable.corrections = db_value(rows, 0, 5) == NULL ? READABLE_MISSING
-                              : db_true(rows, 0, 5)        ? READABLE_YES
-                                                           : READABLE_DENIED;
-    h->readable.purges = db_true(rows, 0, 6);
+    h->now = db_number(rows, 0, NOW);
+    h->database = db_value(rows, 0, DATABASE);
+    h->standby = db_true(rows, 0, STANDBY);
+    h->readable.payloads = db_true(rows, 0, PAYLOADS);
+    h->readable.conditions = db_true(rows, 0, CONDITIONS);
+    h->readable.corrections = db_value(rows, 0, CORRECTIONS) == NULL ? READABLE_MISSING
+                              : db_true(rows, 0, CORRECTIONS)        ? READABLE_YES
+                                                                     : READABLE_DENIED;
+    h->readable.purges = db_true(rows, 0, PURGES);
     return ST_OK;
 }
 

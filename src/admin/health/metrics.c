@@ -59,12 +59,13 @@ void metrics_add_label(struct buf *out, bool first, const char *name, const char
 
 static void add_rows(struct buf *out, const struct family *f, const struct db_rows *rows)
 {
+    enum { VALUE, FIRST_LABEL };
     add_head(out, f->name, f->type, f->help);
     for (int row = 0; row < db_rows_count(rows); row++) {
         buf_text(out, f->name);
         for (int i = 0; f->labels[i] != NULL; i++)
-            metrics_add_label(out, i == 0, f->labels[i], db_value(rows, row, i + 1));
-        buf_format(out, "} %s\n", db_value(rows, row, 0));
+            metrics_add_label(out, i == 0, f->labels[i], db_value(rows, row, FIRST_LABEL + i));
+        buf_format(out, "} %s\n", db_value(rows, row, VALUE));
     }
 }
 
@@ -183,10 +184,12 @@ static void add_histogram(struct buf *out, const char *endpoint, const char *pai
     buf_format(out, "} %" PRId64 "\n", count);
 }
 
+enum { DURATIONS_ENDPOINT, DURATIONS_PAIRS, DURATIONS_SUM };
+
 static bool has_endpoint(const struct db_rows *rows, const char *name)
 {
     for (int row = 0; row < db_rows_count(rows); row++) {
-        if (strcmp(db_value(rows, row, 0), name) == 0)
+        if (strcmp(db_value(rows, row, DURATIONS_ENDPOINT), name) == 0)
             return true;
     }
     return false;
@@ -202,7 +205,8 @@ static enum status add_histograms(struct db *db, const struct conf *conf, struct
         return status;
     add_head(out, HISTOGRAM, "histogram", "Time to respond to a verified delivery.");
     for (int row = 0; row < db_rows_count(rows); row++)
-        add_histogram(out, db_value(rows, row, 0), db_value(rows, row, 1), db_value(rows, row, 2));
+        add_histogram(out, db_value(rows, row, DURATIONS_ENDPOINT),
+                      db_value(rows, row, DURATIONS_PAIRS), db_value(rows, row, DURATIONS_SUM));
     for (int i = 0; conf != NULL && i < conf->count; i++) {
         if (conf->endpoints[i].wrong == NULL && !has_endpoint(rows, conf->endpoints[i].name))
             add_histogram(out, conf->endpoints[i].name, "", "0");

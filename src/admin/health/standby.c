@@ -63,22 +63,24 @@ static void add_unreadable(struct health *h)
 
 static enum status evaluate_substitutes(struct health *h, struct db *db)
 {
+    enum { RISK, CLIENT };
     struct db_rows *rows = NULL;
     enum status status = db_query(db, standby_substitutes_sql, NULL, &rows);
 
     if (status == ST_OK && db_rows_count(rows) > 0)
-        add_risk(h, (enum risk)db_number(rows, 0, 0), db_value(rows, 0, 1));
+        add_risk(h, (enum risk)db_number(rows, 0, RISK), db_value(rows, 0, CLIENT));
     db_rows_free(rows);
     return status;
 }
 
 enum status evaluate_standby(struct health *h, struct db *db)
 {
+    enum { REQUIRED, READABLE };
     struct db_rows *rows = NULL;
     enum status status = db_query(db, standby_required_sql, NULL, &rows);
 
-    if (status == ST_OK && db_true(rows, 0, 0)) {
-        if (db_true(rows, 0, 1))
+    if (status == ST_OK && db_true(rows, 0, REQUIRED)) {
+        if (db_true(rows, 0, READABLE))
             status = evaluate_substitutes(h, db);
         else
             add_unreadable(h);

@@ -78,7 +78,7 @@ static enum status make(const struct setup *s, struct db *db, const char *sql, c
     if (db_rows_count(rows) == 0)
         setup_kept(s, "the %s %s", what, name);
     else if (!s->dry)
-        status = db_script(db, db_value(rows, 0, 0));
+        status = db_script(db, db_value(rows, 0, DB_ONLY_COLUMN));
     if (status != ST_OK)
         (void)cmd_db_fail(db, status);
     else if (db_rows_count(rows) > 0)

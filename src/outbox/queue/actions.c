@@ -42,7 +42,7 @@ static enum status requeue_forwards(struct db *db, struct queue_action_values va
     enum status status = db_query(db, SQL(queue_requeue, .queue_action = values), &rows);
 
     if (status == ST_OK) {
-        values.ids = TEXT(db_value(rows, 0, 0));
+        values.ids = TEXT(db_value(rows, 0, DB_ONLY_COLUMN));
         status = execute(db, SQL(queue_set_rule, .queue_action = values));
     }
     db_rows_free(rows);

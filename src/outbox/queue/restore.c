@@ -27,7 +27,7 @@ static enum status read_count(struct db *db, const char *sql, int64_t *count)
     enum status status = sink_queue_read(db, sql, NULL, &rows);
 
     if (status == ST_OK)
-        *count = db_number(rows, 0, 0);
+        *count = db_number(rows, 0, DB_ONLY_COLUMN);
     db_rows_free(rows);
     return status;
 }

@@ -90,11 +90,13 @@ static enum status route_kinds(struct db *db, const struct conf *conf, const cha
 
 static enum status log_ignored(struct db *db, const char *ids)
 {
+    enum { IGNORED_ID, IGNORED_TYPE, IGNORED_AGGREGATE };
     struct db_rows *rows;
     enum status status = sink_queue_read(db, SQL(routing_ignored, .ids = TEXT(ids)), &rows);
 
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
-        attempt_log_ignored(db_value(rows, i, 0), db_value(rows, i, 1), db_value(rows, i, 2));
+        attempt_log_ignored(db_value(rows, i, IGNORED_ID), db_value(rows, i, IGNORED_TYPE),
+                            db_value(rows, i, IGNORED_AGGREGATE));
     db_rows_free(rows);
     return status;
 }
@@ -141,7 +143,7 @@ enum status routing_admit(struct db *db, int *count)
     enum status status =
         sink_queue_read(db, SQL(routing_admit, .most = INT(ADMISSION_BATCH)), &rows);
 
-    *count = status == ST_OK ? (int)db_number(rows, 0, 0) : 0;
+    *count = status == ST_OK ? (int)db_number(rows, 0, DB_ONLY_COLUMN) : 0;
     db_rows_free(rows);
     return status;
 }

@@ -41,7 +41,7 @@ enum status sink_queue_count(struct db *db, const char *sql, const struct db_par
     enum status status = sink_queue_query(db, sql, params, &rows);
 
     if (status == ST_OK)
-        *count += (int)db_number(rows, 0, 0);
+        *count += (int)db_number(rows, 0, DB_ONLY_COLUMN);
     db_rows_free(rows);
     return status;
 }

@@ -20,6 +20,7 @@ int sink_rate_burst(const struct conf_rate *rate)
 enum status sink_rate_take(struct db *db, const struct conf_sink *sink, int wanted,
                            struct sink_permits *permits)
 {
+    enum { GRANTED, WAIT_MS, BACKLOG };
     const struct db_statement statements[] = {
         {SQL(sink_rate_add, .sink = TEXT(sink->name))},
         {SQL(sink_rate_take, .sink = TEXT(sink->name), .wanted = INT(wanted),
@@ -29,9 +30,9 @@ enum status sink_rate_take(struct db *db, const struct conf_sink *sink, int want
     enum status status = sink_queue_batch(db, statements, ARRAY_LEN(statements), &rows);
 
     if (status == ST_OK)
-        *permits = (struct sink_permits){.granted = (int)db_number(rows, 0, 0),
-                                         .wait_ms = (int)db_number(rows, 0, 1),
-                                         .backlog = db_true(rows, 0, 2)};
+        *permits = (struct sink_permits){.granted = (int)db_number(rows, 0, GRANTED),
+                                         .wait_ms = (int)db_number(rows, 0, WAIT_MS),
+                                         .backlog = db_true(rows, 0, BACKLOG)};
     db_rows_free(rows);
     return status;
 }
