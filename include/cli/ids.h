@@ -16,4 +16,8 @@ enum status ids_read(struct command *c, enum ids_kind kind, struct buf *ids) MUS
 enum status ids_none(const struct command *c, const struct description *d, const char *noun,
                      const char *requirement) MUST_CHECK;
 
+/* Returns whether id is a forward's, webhook:EVENT:PROVIDER:ENDPOINT:to:SINK, and then copies
+ * EVENT. id may be NULL. event needs room for all of id. */
+bool ids_event_of_forward(const char *id, char *event, size_t size) MUST_CHECK;
+
 #endif

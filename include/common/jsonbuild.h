@@ -6,6 +6,7 @@
 #define HOOKONCE_JSONBUILD_H
 
 #include "common/buf.h"
+#include "common/encode.h"
 #include <stdint.h>
 
 /* An object or array that values can be added to. */
@@ -31,11 +32,18 @@ struct jsonbuild jsonbuild_array(struct jsonbuild parent, const char *name);
 void jsonbuild_text(struct jsonbuild parent, const char *name, const char *text);
 /* Adds a string from any bytes, as jsonquote writes it. */
 void jsonbuild_bytes(struct jsonbuild parent, const char *name, const char *bytes, size_t len);
+/* Adds a string from bytes in hex or base64. */
+void jsonbuild_encoded(struct jsonbuild parent, const char *name, enum encoding encoding,
+                       const void *bytes, size_t len);
 void jsonbuild_number(struct jsonbuild parent, const char *name, int64_t number);
 void jsonbuild_real(struct jsonbuild parent, const char *name, double number);
 void jsonbuild_bool(struct jsonbuild parent, const char *name, bool value);
 /* Adds a value that is valid JSON already, byte for byte. NULL becomes null. */
 void jsonbuild_json(struct jsonbuild parent, const char *name, const char *json);
+/* The same, without the white space between its tokens. */
+void jsonbuild_compact(struct jsonbuild parent, const char *name, const char *json);
+/* Removes what was added to parent since parent.out had len bytes. */
+void jsonbuild_undo(struct jsonbuild parent, size_t len);
 
 /* Add a value that the caller appends to parent.out between the two calls. With name NULL in an
  * object, the caller appends the name and a colon first. jsonbuild_begin returns parent.out. */

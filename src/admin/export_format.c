@@ -9,21 +9,18 @@ enum { SPREADSHEET_DIGITS = 15 };
 /* Payloads are copied as PostgreSQL writes them: json-c would round large numbers. */
 static void jsonl_record(const struct db_rows *rows, int row, bool payloads, struct buf *out)
 {
+    struct jsonbuild record = jsonbuild_object(jsonbuild_append(out), NULL);
+
     for (int i = 0; i < export_columns_count(payloads); i++) {
         const char *value = db_value(rows, row, i);
         enum view_kind kind = export_columns[i].kind;
 
-        buf_text(out, i == 0 ? "{\"" : ",\"");
-        buf_text(out, export_columns[i].name);
-        buf_text(out, "\":");
-        if (value == NULL)
-            buf_text(out, "null");
-        else if (kind == VIEW_NUMBER || kind == VIEW_JSON)
-            buf_text(out, value);
+        if (value == NULL || kind == VIEW_NUMBER || kind == VIEW_JSON)
+            jsonbuild_json(record, export_columns[i].name, value);
         else
-            jsonquote(value, strlen(value), out);
+            jsonbuild_bytes(record, export_columns[i].name, value, strlen(value));
     }
-    buf_text(out, "}\n");
+    buf_text(out, "\n");
 }
 
 /* Returns whether a spreadsheet might run the text as a formula. Importers may strip spaces and

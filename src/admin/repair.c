@@ -31,31 +31,29 @@ static size_t token_length(const char *sql)
     return end != NULL ? (size_t)(end - sql) + strlen(quote) : 1;
 }
 
-/* Appends [version, file, [statement, ...]], without the comments outside function bodies. The
+/* Adds [version, file, [statement, ...]], without the comments outside function bodies. The
  * list of objects counts statements as this function does. */
-static void add_migration(const struct migration *m, bool statements, struct buf *json)
+static void add_migration(const struct migration *m, bool statements, struct jsonbuild all)
 {
+    struct jsonbuild item = jsonbuild_array(all, NULL), list;
     struct buf text;
-    const char *comma = "";
     size_t len;
 
-    buf_format(json, "%s[%d,\"%s\",[", json->len > 1 ? "," : "", m->version, m->name);
+    jsonbuild_number(item, NULL, m->version);
+    jsonbuild_text(item, NULL, m->name);
+    list = jsonbuild_array(item, NULL);
     buf_init(&text, JSON_MAX);
     for (const char *at = statements ? m->sql : ""; *at != '\0'; at += len) {
         len = token_length(at);
         if (*at == ';') {
-            buf_text(json, comma);
-            jsonquote(text.data, text.len, json);
-            comma = ",";
-            buf_release(&text);
-            buf_init(&text, JSON_MAX);
+            jsonbuild_bytes(list, NULL, text.data, text.len);
+            text.len = 0;
         } else if (strncmp(at, "--", 2) != 0 && (text.len > 0 || strchr(" \n", *at) == NULL)) {
             buf_add(&text, at, len);
         }
     }
-    buf_text(json, "]]");
     if (buf_failed(&text))
-        buf_text(json, "?"); /* invalid JSON, so that no plan is made from a part */
+        buf_starve(all.out);
     buf_release(&text);
 }
 
@@ -92,16 +90,14 @@ static enum status compare(struct db *db, const char *ending, const struct repai
 {
     struct db_rows *versions = NULL, *origins = NULL;
     struct buf json, sql;
+    struct jsonbuild all = jsonbuild_new_array(&json);
     enum status status = read_table(db, "hookonce_versions", false, versions_sql, &versions);
 
     *plan = NULL;
     if (status == ST_OK)
         status = read_table(db, "hookonce_origin", true, origins_sql, &origins);
-    buf_init(&json, JSON_MAX);
-    buf_text(&json, "[");
     for (size_t i = 0; i < migrations_count; i++)
-        add_migration(&migrations[i], ending == repair_plan_sql, &json);
-    buf_text(&json, "]");
+        add_migration(&migrations[i], ending == repair_plan_sql, all);
     buf_init(&sql, JSON_MAX);
     buf_format(&sql, "%s%s", repair_catalogue_sql, ending);
     if (status == ST_OK)

@@ -23,14 +23,16 @@ static const char has_old_version_sql[] =
 typedef enum status query_fn(struct db *, const char *, const struct db_params *,
                              struct db_rows **);
 
-/* Runs a query with the set "session". *rows is NULL if the result is no row or null. */
+/* Runs a query with the set "session". *rows is NULL if there is no row, or its first
+ * column is null. */
 static enum status query_with(query_fn *query, struct db *db, const char *sql,
                               struct db_rows **rows)
 {
+    enum { FIRST_COLUMN };
     enum status status = query(db, sql, PARAMS(session, .schema = TEXT(db_schema(db))), rows);
 
     if (status == ST_OK &&
-        (db_rows_count(*rows) == 0 || db_value(*rows, 0, DB_ONLY_COLUMN) == NULL)) {
+        (db_rows_count(*rows) == 0 || db_value(*rows, 0, FIRST_COLUMN) == NULL)) {
         db_rows_free(*rows);
         *rows = NULL;
     }

@@ -387,3 +387,22 @@ enum status ids_none(const struct command *c, const struct description *d, const
                ? cmd_fail(ST_REFUSED, "there is no %s %s that %s", noun, c->args[0], requirement)
                : cmd_fail(ST_REFUSED, "there is no such %s that %s", noun, requirement);
 }
+
+/* EVENT may contain colons, so the other parts are cut from the end. */
+bool ids_event_of_forward(const char *id, char *event, size_t size)
+{
+    enum { SINK, TO, ENDPOINT, PROVIDER };
+    static const char prefix[] = "webhook:";
+
+    if (id == NULL || strncmp(id, prefix, strlen(prefix)) != 0)
+        return false;
+    snprintf(event, size, "%s", id + strlen(prefix));
+    for (int part = SINK; part <= PROVIDER; part++) {
+        char *colon = strrchr(event, ':');
+
+        if (colon == NULL || (part == TO && strcmp(colon, ":to") != 0))
+            return false;
+        *colon = '\0';
+    }
+    return true;
+}

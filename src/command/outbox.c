@@ -28,6 +28,8 @@ static const struct cmd_option retry_options[] = {
 static const struct cmd_option skip_options[] = {
     FILTER_OPTIONS("all unsent"), OUTBOX_ACTION_OPTIONS("messages"), {0}};
 
+enum { ID_MAX = 2048 }; /* bytes; more than any forward's id has */
+
 struct terms {
     const char *command;
     const char *sink, *item; /* what is paused, and what is retried */
@@ -101,12 +103,14 @@ static enum status confirm_and_change(struct command *c, enum message_action act
     const char *item = terms_of(c)->item;
     bool by_state =
         action == MESSAGES_SKIP ? c->value[OUTBOX_STATE] != NULL : filter->states != NULL;
+    char event[ID_MAX];
     int64_t changed;
     enum status status;
 
     if (d->selection->count == 0 && c->count > 0) {
         status = ids_none(c, d, item, by_state ? "matches" : d->words->requirement);
-        if (terms_of(c)->only_forwards && !c->piped && strchr(c->args[0], ':') == NULL)
+        if (terms_of(c)->only_forwards && !c->piped &&
+            !ids_event_of_forward(c->args[0], event, sizeof(event)))
             cmd_warn("give the forward's id, as hookonce forward list prints it, not the event's");
         return status;
     }

@@ -65,6 +65,7 @@ void preview_print(const struct preview *preview)
         printf("would be forwarded to %s\n", db_value(preview->forwards, row, DB_ONLY_COLUMN));
 }
 
+/* Lays out the object itself, so that each row keeps its own line as in every other list. */
 enum status preview_print_json(const struct preview *preview)
 {
     struct json_object *error = json_object_new_string(preview->error);

@@ -1,5 +1,6 @@
 #include "common/jsonbuild.h"
 
+#include "common/jsonpath.h"
 #include "common/jsontext.h"
 
 #include <inttypes.h>
@@ -161,6 +162,15 @@ void jsonbuild_bytes(struct jsonbuild parent, const char *name, const char *byte
     jsonbuild_end(parent);
 }
 
+void jsonbuild_encoded(struct jsonbuild parent, const char *name, enum encoding encoding,
+                       const void *bytes, size_t len)
+{
+    buf_text(jsonbuild_begin(parent, name), "\"");
+    encode(encoding, bytes, len, parent.out);
+    buf_text(parent.out, "\"");
+    jsonbuild_end(parent);
+}
+
 void jsonbuild_number(struct jsonbuild parent, const char *name, int64_t number)
 {
     buf_format(jsonbuild_begin(parent, name), "%" PRId64, number);
@@ -181,5 +191,19 @@ void jsonbuild_bool(struct jsonbuild parent, const char *name, bool value)
 void jsonbuild_json(struct jsonbuild parent, const char *name, const char *json)
 {
     buf_text(jsonbuild_begin(parent, name), json != NULL ? json : "null");
+    jsonbuild_end(parent);
+}
+
+void jsonbuild_compact(struct jsonbuild parent, const char *name, const char *json)
+{
+    jsonpath_compact(json, jsonbuild_begin(parent, name));
+    jsonbuild_end(parent);
+}
+
+void jsonbuild_undo(struct jsonbuild parent, size_t len)
+{
+    if (buf_failed(parent.out))
+        return;
+    parent.out->len = len - (size_t)parent.depth;
     jsonbuild_end(parent);
 }

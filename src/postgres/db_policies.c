@@ -84,7 +84,9 @@ static bool is_name_character(char c)
     return isalnum((unsigned char)c) || c == '_';
 }
 
-/* A name in quotes is a text, as in provider = 'outbox'. */
+/* Only the text shows which relations a statement reads with the session's own role: its plan and
+ * its locks also list the tables below a view, which the view's owner reads. A name in quotes is a
+ * text, as in provider = 'outbox'. */
 static bool names_table(const char *sql, const char *name)
 {
     for (const char *at = sql; (at = strstr(at, name)) != NULL; at++) {

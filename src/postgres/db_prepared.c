@@ -96,7 +96,7 @@ void prepared_update(struct db *db, const PGresult *names)
          prepared++) {
         name_by_text(prepared);
         for (row = 0; row < count; row++) {
-            if (strcmp(db->pq->PQgetvalue(names, row, 0), prepared->name) == 0)
+            if (strcmp(db->pq->PQgetvalue(names, row, DB_ONLY_COLUMN), prepared->name) == 0)
                 break;
         }
         if (row == count)

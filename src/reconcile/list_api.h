@@ -15,7 +15,7 @@ enum list_paging {
 
 struct list_format {
     const char *path;       /* with the query; {from} and {to} stand for RFC 3339 times */
-    const char *body;       /* members of a JSON object to POST, likewise; NULL: GET */
+    const char *body;       /* a JSON object to POST, likewise; NULL: GET */
     const char *items, *id; /* the array, and an item's id */
     bool omits_empty;       /* an empty page may lack the array */
     enum list_paging paging;

@@ -2,6 +2,7 @@
  * applied: Square's cursors expire, and PayPal documents no order. */
 #include "list_api.h"
 
+#include "common/jsonbuild.h"
 #include "common/jsontext.h"
 #include "common/stop.h"
 
@@ -21,13 +22,14 @@ struct scan {
 /* Writes the body in which the provider delivers the event. The event's bytes are unchanged. */
 static enum status write_request(const struct list_api *api, const char *item, struct buf *body)
 {
+    struct jsonbuild parent = jsonbuild_append(body);
+
     buf_release(body);
     buf_init(body, SIZE_MAX - 1);
     if (api->batch != NULL)
-        buf_format(body, "{\"%s\":[", api->batch);
-    buf_add(body, item, (size_t)(jsontext_skip(item) - item));
-    if (api->batch != NULL)
-        buf_text(body, "]}");
+        parent = jsonbuild_array(jsonbuild_object(parent, NULL), api->batch);
+    buf_add(jsonbuild_begin(parent, NULL), item, (size_t)(jsontext_skip(item) - item));
+    jsonbuild_end(parent);
     return buf_status(body, ST_NOMEM);
 }
 

@@ -119,13 +119,9 @@ static void write_url(const struct pager *p, struct buf *url)
 
 static void write_body(const struct pager *p, struct buf *body)
 {
-    buf_text(body, "{");
     expand(p->walk, p->walk->format->body, body);
-    if (p->next[0] != '\0') {
-        buf_format(body, ",\"%s\":", p->walk->format->cursor);
-        jsonquote(p->next, strlen(p->next), body);
-    }
-    buf_text(body, "}");
+    if (p->next[0] != '\0')
+        jsonbuild_bytes(jsonbuild_reopen(body), p->walk->format->cursor, p->next, strlen(p->next));
 }
 
 static enum status fetch_page(struct pager *p, struct web_response *response)

@@ -50,9 +50,10 @@ const struct list_api list_paypal = {
 const struct list_api list_square = {
     .headers = "Content-Type: application/json\nSquare-Version: 2026-09-16\n",
     .events = {.path = "/v2/events",
-               .body = "\"limit\":100,\"query\":{"
-                       "\"sort\":{\"field\":\"DEFAULT\",\"order\":\"DESC\"},"
-                       "\"filter\":{\"created_at\":{\"start_at\":\"{from}\",\"end_at\":\"{to}\"}}}",
+               .body =
+                   "{\"limit\":100,\"query\":{"
+                   "\"sort\":{\"field\":\"DEFAULT\",\"order\":\"DESC\"},"
+                   "\"filter\":{\"created_at\":{\"start_at\":\"{from}\",\"end_at\":\"{to}\"}}}}",
                .items = "events",
                .id = "event_id",
                .omits_empty = true,

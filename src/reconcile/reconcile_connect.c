@@ -2,6 +2,7 @@
  * which the platform's key reads with the header Stripe-Account. */
 #include "reconcile_internal.h"
 
+#include "common/jsonbuild.h"
 #include "common/jsontext.h"
 #include "common/stop.h"
 #include "provider/field.h"
@@ -22,8 +23,8 @@ enum status reconcile_deliver_connected(struct reconcile *r, const struct provid
 
     buf_init(&text, SIZE_MAX - 1);
     if (r->account != NULL && (named == NULL || *named != '"')) { /* a delivery names its account */
-        buf_add(&text, event->text, event->len - 1);
-        buf_format(&text, ",\"%s\":\"%s\"}", member, r->account);
+        buf_add(&text, event->text, event->len);
+        jsonbuild_text(jsonbuild_reopen(&text), member, r->account);
         completed.text = text.data;
         completed.len = text.len;
     }

@@ -69,17 +69,17 @@ void reconcile_seen_types_free(struct reconcile_seen_types *seen_types)
 static const char thin_binding_sql[] =
     "SELECT count(*) > 0 FROM webhook_handlers WHERE provider = 'stripe' AND event_type ~ '^v[12][.]'";
 
-enum { SEEN_TYPE, SEEN_LIVEMODE, SEEN_FIRST, SEEN_CONNECTED };
-
 static enum status has_thin_binding(struct reconcile *r, bool *has)
 {
     struct db_rows *rows = NULL;
     enum status status = reconcile_query(r, thin_binding_sql, NULL, &rows);
 
-    *has = status == ST_OK && db_true(rows, 0, SEEN_TYPE);
+    *has = status == ST_OK && db_true(rows, 0, DB_ONLY_COLUMN);
     db_rows_free(rows);
     return status;
 }
+
+enum { SEEN_TYPE, SEEN_LIVEMODE, SEEN_FIRST, SEEN_CONNECTED }; /* of read_seen_types */
 
 enum status reconcile_had_thin(struct reconcile *r, bool *had)
 {
@@ -87,7 +87,7 @@ enum status reconcile_had_thin(struct reconcile *r, bool *had)
 
     *had = false;
     for (int i = 0; status == ST_OK && i < r->seen_types->count; i++)
-        *had = *had || reconcile_is_thin(db_value(r->seen_types->rows, i, DB_ONLY_COLUMN));
+        *had = *had || reconcile_is_thin(db_value(r->seen_types->rows, i, SEEN_TYPE));
     return status != ST_OK || *had || subscriptions_known(r->subscriptions)
                ? status
                : has_thin_binding(r, had);
@@ -216,7 +216,7 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
                               &rows);
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
         status = classify_missing(r, &events[(int)db_number(rows, i, POSITION)],
-                                  db_value(rows, i, IS_WANTED)[0] == 't');
+                                  db_true(rows, i, IS_WANTED));
     db_rows_free(rows);
     buf_release(&json);
     buf_release(&types);

@@ -1,6 +1,7 @@
 #include "worker/due_list.h"
 
 #include "common/clock.h"
+#include "common/jsonbuild.h"
 #include "worker/due_list.sql.h"
 
 enum { KEYS_MIN = 400, KEYS_MAX = 16000 };
@@ -46,10 +47,10 @@ enum status due_list_read(struct due_list *due, struct db *db, const struct db_l
 
 void due_list_peek(const struct due_list *due, int most, struct buf *json)
 {
-    buf_text(json, "[");
+    struct jsonbuild keys = jsonbuild_array(jsonbuild_append(json), NULL);
+
     for (int n = 0; n < most && due->used + n < due->count; n++)
-        buf_format(json, "%s%s", n > 0 ? "," : "", db_value(due->rows, due->used + n, KEY));
-    buf_text(json, "]");
+        jsonbuild_json(keys, NULL, db_value(due->rows, due->used + n, KEY));
 }
 
 void due_list_release(struct due_list *due)

@@ -1,4 +1,4 @@
-"""make check-words: rejects retired terms in C sources, guides, man pages and shipped files.
+"""make check-words: rejects retired terms in C sources, guides, man pages and shipped files, and retired idioms in C.
 
     words.py [PATH...]  checks only the files below these paths
 """
@@ -56,6 +56,15 @@ RETIRED_IN_NAMES = {
     r"questions?|asked": "query, challenge, requested",
     r"came": "received, seen",
 }
+ARGUMENT = r"(?:[^(),]|\([^()]*\))+"
+# Retired in the C files of src.
+RETIRED_IDIOMS = {
+    r"\(void\) ?!": "a check of the result, or remove the function's MUST_CHECK",
+    r"cmd_fail\([^,]*\bST_OK\b": "cmd_warn",
+    r"db_(value|number|true)\(%s,%s,\s*\d+\)" % (ARGUMENT, ARGUMENT): "an enum of the columns, or DB_ONLY_COLUMN",
+    r'strncmp\(%s,\s*"[0-9A-Z]{5} "' % ARGUMENT: "db_failed_with",
+    r'buf_(text|format)\(%s,\s*"[^\n]*\\":' % ARGUMENT: "jsonbuild.h",
+}
 RELEASED_NAMES = re.compile(r'webhook_answers|010_answers|"(answers|rests|unsaid|deed)"')  # may be quoted in a comment
 STORED = {'"given back"'}  # C literals that are released values in the database
 FILES = ("README.md", "src/**/*.[ch]", "include/**/*.h", "src/**/*.sql", "src/**/*.md", "src/man/*", "tests/README.md",
@@ -94,16 +103,25 @@ def find(kind, passage):
     return [(match, term) for rule, term in RULES[kind] for match in rule.finditer(passage)]
 
 
+def findings(path, text):
+    """Yields what is retired in a file as (offset, text, replacement)."""
+    for kind, offset, passage in passages(path, text):
+        for match, term in find(kind, passage):
+            yield offset + match.start(), re.sub(WORD_GAP, " ", match[0]), term
+    if path.suffix == ".c":
+        for pattern, term in RETIRED_IDIOMS.items():
+            for match in re.finditer(pattern, text):
+                yield match.start(), " ".join(match[0].split()), term
+
+
 def main(*below):
     errors = []
     for path in sorted({path for pattern in FILES for path in ROOT.glob(pattern) if path.is_file()}):
         if below and not str(path.relative_to(ROOT)).startswith(below):
             continue
         text = path.read_text(encoding="utf-8", errors="replace")
-        for kind, offset, passage in passages(path, text):
-            for match, term in find(kind, passage):
-                line = text.count("\n", 0, offset + match.start()) + 1
-                errors.append('%s:%d: "%s": use %s' % (path.relative_to(ROOT), line, re.sub(WORD_GAP, " ", match[0]), term))
+        for offset, found, term in findings(path, text):
+            errors.append('%s:%d: "%s": use %s' % (path.relative_to(ROOT), text.count("\n", 0, offset) + 1, found, term))
     return "\n".join(errors) or 0
 
 

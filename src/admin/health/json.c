@@ -4,7 +4,6 @@
 #include "admin/response_times.h"
 #include "admin/schema.h"
 #include "common/jsonbuild.h"
-#include "common/jsonpath.h"
 
 static void add_finding(struct jsonbuild list, const struct finding *f, int64_t now)
 {
@@ -36,13 +35,6 @@ static void add_findings(struct jsonbuild list, const struct health *h, const ch
         if (finding_concerns(&h->findings.of[i], subject))
             add_finding(list, &h->findings.of[i], h->now);
     }
-}
-
-/* Adds JSON from the database, without its spaces. */
-static void add_compact(struct jsonbuild parent, const char *name, const char *json)
-{
-    jsonpath_compact(json, jsonbuild_begin(parent, name));
-    jsonbuild_end(parent);
 }
 
 static void add_figures(struct jsonbuild root, const struct health *h)
@@ -90,7 +82,7 @@ static void add_sinks(struct jsonbuild list, const struct health *h)
 static void add_endpoints(struct jsonbuild list, const struct db_rows *rows)
 {
     for (int row = 0; rows != NULL && row < db_rows_count(rows); row++)
-        add_compact(list, NULL, db_value(rows, row, HEALTH_JSON));
+        jsonbuild_compact(list, NULL, db_value(rows, row, HEALTH_JSON));
 }
 
 /* Adds null unless the number is known. */
@@ -166,10 +158,10 @@ void health_json(const struct health *health, struct buf *out)
         add_sinks(jsonbuild_array(root, "sinks"), health);
         add_endpoints(jsonbuild_array(root, "endpoints"), health->endpoints);
         add_response_times(jsonbuild_array(root, "response_times"), health);
-        add_compact(root, "open_to",
-                    health->unexpected_roles == NULL
-                        ? "[]"
-                        : db_value(health->unexpected_roles, 0, OPEN_JSON));
+        jsonbuild_compact(root, "open_to",
+                          health->unexpected_roles == NULL
+                              ? "[]"
+                              : db_value(health->unexpected_roles, 0, OPEN_JSON));
     }
     add_spools(jsonbuild_array(root, "spools"), &health->spools);
     jsonbuild_text(root, "status", severity_name(health->findings.verdict));

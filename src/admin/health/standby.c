@@ -63,12 +63,12 @@ static void add_unreadable(struct health *h)
 
 static enum status evaluate_substitutes(struct health *h, struct db *db)
 {
-    enum { RISK, CLIENT };
+    enum { RISK, CLIENTS };
     struct db_rows *rows = NULL;
     enum status status = db_query(db, standby_substitutes_sql, NULL, &rows);
 
     if (status == ST_OK && db_rows_count(rows) > 0)
-        add_risk(h, (enum risk)db_number(rows, 0, RISK), db_value(rows, 0, CLIENT));
+        add_risk(h, (enum risk)db_number(rows, 0, RISK), db_value(rows, 0, CLIENTS));
     db_rows_free(rows);
     return status;
 }

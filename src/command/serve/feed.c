@@ -3,6 +3,7 @@
 
 #include "cli/activity.h"
 #include "cli/cmd.h"
+#include "cli/ids.h"
 #include "common/encode.h"
 #include "common/text.h"
 
@@ -109,25 +110,6 @@ static const char *result_of(const struct entry *entry)
     return field(entry, "failed") != NULL ? "failed" : "output";
 }
 
-/* Copies EVENT out of a forward's id, webhook:EVENT:PROVIDER:ENDPOINT:to:SINK. It may contain
- * colons, so the other parts are cut from the end. Returns false for any other id. */
-static bool event_of_forward(const char *id, char event[FEED_LINE_MAX])
-{
-    enum { SINK, TO, ENDPOINT, PROVIDER };
-
-    if (id == NULL || !starts_with(id, "webhook:"))
-        return false;
-    snprintf(event, FEED_LINE_MAX, "%s", id + strlen("webhook:"));
-    for (int part = SINK; part <= PROVIDER; part++) {
-        char *colon = strrchr(event, ':');
-
-        if (colon == NULL || (part == TO && strcmp(colon, ":to") != 0))
-            return false;
-        *colon = '\0';
-    }
-    return true;
-}
-
 /* Returns a line's event, or the aggregate of a handler's message. */
 static const char *subject_of(const struct entry *entry, char room[FEED_LINE_MAX])
 {
@@ -135,7 +117,7 @@ static const char *subject_of(const struct entry *entry, char room[FEED_LINE_MAX
 
     if (aggregate == NULL)
         return field(entry, "event");
-    return event_of_forward(field(entry, "message"), room) ? room : aggregate;
+    return ids_event_of_forward(field(entry, "message"), room, FEED_LINE_MAX) ? room : aggregate;
 }
 
 static void print_entry(const struct entry *entry)

@@ -135,17 +135,13 @@ static bool add_string(const char *type, const char *body, size_t len, struct bu
 
 void data_payload(const char *type, const char *body, size_t len, struct buf *out)
 {
-    buf_text(out, "{");
-    if (type != NULL) {
-        buf_text(out, "\"datacontenttype\":");
-        jsonquote(type, strlen(type), out);
-        buf_text(out, ",");
-    }
-    buf_text(out, "\"data\":");
-    if (!add_string(type, body, len, out)) {
-        buf_text(out, ",\"data_base64\":\"");
-        encode(ENCODE_BASE64, body, len, out);
-        buf_text(out, "\"");
-    }
-    buf_text(out, "}");
+    struct jsonbuild payload = jsonbuild_object(jsonbuild_append(out), NULL);
+    bool exact;
+
+    if (type != NULL)
+        jsonbuild_bytes(payload, "datacontenttype", type, strlen(type));
+    exact = add_string(type, body, len, jsonbuild_begin(payload, "data"));
+    jsonbuild_end(payload);
+    if (!exact)
+        jsonbuild_encoded(payload, "data_base64", ENCODE_BASE64, body, len);
 }

@@ -1,5 +1,6 @@
 #include "form_body.h"
 
+#include "common/jsonbuild.h"
 #include "common/transcode.h"
 #include "provider/unreadable.h"
 
@@ -293,6 +294,7 @@ struct writer {
     const char *problem; /* the first conversion error */
 };
 
+/* The keys of some events are digests of this spelling, so it must not change. */
 static void write_string(struct writer *w, const char *charset, struct form_text text)
 {
     const char *problem;
@@ -324,51 +326,59 @@ static void write_name(struct writer *w, struct form_text name)
         w->problem = UNREADABLE_FIELD_NAME;
 }
 
-static void write_file(struct writer *w, const struct form_field *field)
+static void add_string(struct writer *w, struct jsonbuild parent, const char *name,
+                       const char *charset, struct form_text text)
+{
+    jsonbuild_begin(parent, name);
+    write_string(w, charset, text);
+    jsonbuild_end(parent);
+}
+
+static void add_file(struct writer *w, struct jsonbuild file, const struct form_field *field)
 {
     unsigned char digest[DIGEST_MAX];
 
-    buf_text(w->out, "{\"filename\":");
-    write_string(w, w->form->charset, field->filename);
-    buf_text(w->out, ",\"content_type\":");
-    write_string(w, w->form->charset, field->content_type);
-    buf_format(w->out, ",\"size\":%zu,\"sha256\":\"", field->value.len);
+    add_string(w, file, "filename", w->form->charset, field->filename);
+    add_string(w, file, "content_type", w->form->charset, field->content_type);
+    jsonbuild_number(file, "size", (int64_t)field->value.len);
     if (digest_plain(DIGEST_SHA256, field->value.at, field->value.len, digest) == ST_OK)
-        encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), w->out);
+        jsonbuild_encoded(file, "sha256", ENCODE_HEX, digest, digest_len(DIGEST_SHA256));
     else
         buf_starve(w->out);
-    buf_text(w->out, "\"}");
 }
 
-/* first, last: whether the field is the first or the last of those with its name. */
-static void write_field(struct writer *w, const struct form_field *field, bool first, bool last)
+/* Adds the first of count fields, with those that have the same name. Returns their number. */
+static size_t add_member(struct writer *w, struct jsonbuild object,
+                         const struct form_field **fields, size_t count)
 {
-    if (first) {
-        write_name(w, field->name);
-        buf_text(w->out, last ? ":" : ":[");
+    struct jsonbuild values = jsonbuild_append(jsonbuild_begin(object, NULL));
+    size_t same = 1;
+
+    while (same < count && form_is_named(fields[same], fields[0]->name))
+        same++;
+    write_name(w, fields[0]->name);
+    buf_text(w->out, ":");
+    if (same > 1)
+        values = jsonbuild_array(values, NULL);
+    for (size_t i = 0; i < same; i++) {
+        if (fields[i]->is_file)
+            add_file(w, jsonbuild_object(values, NULL), fields[i]);
+        else
+            add_string(w, values, NULL, value_charset(w->form, fields[i]), fields[i]->value);
     }
-    if (field->is_file)
-        write_file(w, field);
-    else
-        write_string(w, value_charset(w->form, field), field->value);
-    if (last && !first)
-        buf_text(w->out, "]");
+    jsonbuild_end(object);
+    return same;
 }
 
 const char *form_body_json(const struct form *form, struct buf *out)
 {
     const struct form_field **fields = form_by_name(form);
     struct writer w = {.form = form, .out = out};
-    bool first = true, last;
+    struct jsonbuild object = jsonbuild_object(jsonbuild_append(out), NULL);
 
     buf_init(&w.text, out->cap);
-    buf_text(out, "{");
-    for (size_t i = 0; fields != NULL && i < form->count; i++, first = last) {
-        last = i + 1 == form->count || !form_is_named(fields[i + 1], fields[i]->name);
-        buf_text(out, i > 0 ? "," : "");
-        write_field(&w, fields[i], first, last);
-    }
-    buf_text(out, "}");
+    for (size_t i = 0; fields != NULL && i < form->count;)
+        i += add_member(&w, object, fields + i, form->count - i);
     if (fields == NULL || buf_failed(&w.text))
         buf_starve(out);
     buf_release(&w.text);

@@ -1,5 +1,6 @@
 #include "provider/payload.h"
 
+#include "common/jsonbuild.h"
 #include "common/jsontext.h"
 #include "common/transcode.h"
 #include "form_body.h"
@@ -391,7 +392,7 @@ static enum status finish(const struct verified *verified, const char *source, s
 
     p->unmasked = p->text;
     if (first != '{' && first != '[') {
-        buf_format(&p->wrapped, "{\"value\":%s}", p->text);
+        jsonbuild_json(jsonbuild_object(jsonbuild_append(&p->wrapped), NULL), "value", p->text);
         status = use_text(p, &p->wrapped);
         p->unreadable = UNREADABLE_NO_OBJECT;
     }

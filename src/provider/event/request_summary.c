@@ -111,28 +111,25 @@ static void hash_header(struct request_summary *summary, const char *name, const
         summary->sender_hash += (uint32_t)digest_quick(value);
 }
 
-/* Returns false, and adds nothing, if out would exceed max bytes. */
-static bool add_member(struct buf *out, size_t max, bool first, const char *name, const char *value)
+/* Returns false, and adds nothing, if the document would exceed max bytes. */
+static bool add_header(struct jsonbuild headers, size_t max, const char *name, const char *value)
 {
-    size_t before = out->len;
+    size_t before = headers.out->len;
 
-    buf_text(out, first ? "" : ",");
-    jsonquote(name, strlen(name), out);
-    buf_text(out, ":");
-    jsonquote(value, strlen(value), out);
-    if (out->len <= max)
+    jsonbuild_bytes(headers, name, value, strlen(value));
+    if (headers.out->len - (size_t)headers.depth <= max)
         return true;
-    out->len = before;
+    jsonbuild_undo(headers, before);
     return false;
 }
 
 static void add_headers(const struct summary_rules *rules, const struct http_request *request,
-                        struct request_summary *summary, struct buf *out)
+                        struct request_summary *summary, struct jsonbuild root)
 {
     char *const *variable = request->variables == NULL ? NULL : request->variables(request->io);
+    struct jsonbuild headers = jsonbuild_object(root, "headers");
     int seen = 0, kept = 0;
 
-    buf_text(out, "\"headers\":{");
     for (; variable != NULL && *variable != NULL; variable++) {
         char name[NAME_BYTES + 1] = "";
         const char *value = read_header(*variable, name);
@@ -141,9 +138,9 @@ static void add_headers(const struct summary_rules *rules, const struct http_req
             continue;
         value = shown_value(rules, name, value);
         hash_header(summary, name, value);
-        kept += add_member(out, sizeof(summary->json) - TAIL_BYTES, kept == 0, name, value);
+        kept += add_header(headers, sizeof(summary->json) - TAIL_BYTES, name, value);
     }
-    buf_format(out, "},\"omitted\":%d", seen - kept);
+    jsonbuild_number(root, "omitted", seen - kept);
 }
 
 /* Adds a path segment or a parameter name if it looks like a word and not like a token: short, in
@@ -185,7 +182,7 @@ static void add_query(const struct summary_rules *rules, const char *at, struct 
 }
 
 static void add_url(const struct summary_rules *rules, const struct http_request *request,
-                    struct buf *out)
+                    struct jsonbuild root)
 {
     struct buf url;
 
@@ -197,9 +194,9 @@ static void add_url(const struct summary_rules *rules, const struct http_request
         add_path(rules, http_param(request, "PATH_INFO"), &url);
     }
     add_query(rules, http_param(request, "QUERY_STRING"), &url);
-    jsonquote(url.len > 0 ? url.data : "", url.len, out);
+    jsonbuild_bytes(root, "url", url.len > 0 ? url.data : "", url.len);
     if (buf_failed(&url))
-        buf_starve(out);
+        buf_starve(root.out);
     buf_release(&url);
 }
 
@@ -209,15 +206,12 @@ enum status request_summarize(const struct summary_rules *rules, const struct ht
     const char *address = http_param(request, "REMOTE_ADDR");
     enum status status;
     struct buf out;
+    struct jsonbuild root = jsonbuild_new_object(&out);
 
     summary->sender_hash = address != NULL ? (uint32_t)digest_quick(address) : 0;
     summary->client_hash = 0;
-    buf_init(&out, SIZE_MAX - 1);
-    buf_text(&out, "{\"url\":");
-    add_url(rules, request, &out);
-    buf_text(&out, ",");
-    add_headers(rules, request, summary, &out);
-    buf_text(&out, "}");
+    add_url(rules, request, root);
+    add_headers(rules, request, summary, root);
     status = buf_status(&out, ST_NOMEM);
     if (status == ST_OK)
         snprintf(summary->json, sizeof(summary->json), "%s", out.data);

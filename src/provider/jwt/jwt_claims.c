@@ -81,7 +81,7 @@ static enum status match_compact_digest(const struct buf *text, const struct buf
 }
 
 enum status jwt_add_digest(const struct scheme_signing *s, const struct scheme_claim *claim,
-                           struct buf *out)
+                           struct jsonbuild parent, const char *name)
 {
     unsigned char digest[DIGEST_MAX];
     struct digest_part body = {s->len > 0 ? s->body : "", s->len};
@@ -93,10 +93,8 @@ enum status jwt_add_digest(const struct scheme_signing *s, const struct scheme_c
         body = (struct digest_part){compact.data, compact.len};
     status =
         buf_failed(&compact) ? ST_NOMEM : digest_plain(DIGEST_SHA256, body.data, body.len, digest);
-    buf_text(out, "\"");
     if (status == ST_OK)
-        encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), out);
-    buf_text(out, "\"");
+        jsonbuild_encoded(parent, name, ENCODE_HEX, digest, digest_len(DIGEST_SHA256));
     buf_release(&compact);
     return status;
 }

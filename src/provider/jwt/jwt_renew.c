@@ -80,7 +80,7 @@ static enum status renew_digests(const struct scheme_signing *s, struct buf *cla
         if (value == NULL || !scheme_claim_is_digest(&rules->claims[i]))
             continue;
         buf_init(&digest, claims->cap);
-        status = jwt_add_digest(s, &rules->claims[i], &digest);
+        status = jwt_add_digest(s, &rules->claims[i], jsonbuild_append(&digest), NULL);
         if (status == ST_OK && (status = buf_status(&digest, ST_INTERNAL)) == ST_OK)
             replace_value(claims, value, digest.data);
         buf_release(&digest);

@@ -4,6 +4,7 @@
 #ifndef HOOKONCE_JWT_SCHEME_H
 #define HOOKONCE_JWT_SCHEME_H
 
+#include "common/jsonbuild.h"
 #include "provider/event/place.h"
 #include "provider/jwt.h"
 #include "provider/scheme_sign.h"
@@ -47,9 +48,9 @@ enum status jwt_claims_check(const struct jwt_request *r, const struct jwt *jwt)
 enum status jwt_scheme_sign(const struct scheme_signing *s, struct buf *out) MUST_CHECK;
 /* The same, without the header's prefix. */
 enum status jwt_scheme_write(const struct scheme_signing *s, struct buf *out) MUST_CHECK;
-/* Appends the value of a claim that holds the body's digest. */
+/* Adds the value of a claim that holds the body's digest. */
 enum status jwt_add_digest(const struct scheme_signing *s, const struct scheme_claim *claim,
-                           struct buf *out) MUST_CHECK;
+                           struct jsonbuild parent, const char *name) MUST_CHECK;
 
 /* Writes s->token_claims into an empty buffer, as if they were issued at s->time. ST_JSON,
  * ST_NOMEM, ST_INTERNAL. */

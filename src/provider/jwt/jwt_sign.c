@@ -5,7 +5,6 @@
 #include "common/text.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 #include <limits.h>
 #include <string.h>
 #include <strings.h>
@@ -27,41 +26,36 @@ static bool is_chosen(const struct scheme_jwt *rules, const struct scheme_claim 
     return chosen == claim;
 }
 
-static enum status add_value(const struct scheme_signing *s, const struct scheme_claim *claim,
-                             struct buf *out)
+static enum status add_claim(const struct scheme_signing *s, const struct scheme_claim *claim,
+                             struct jsonbuild claims)
 {
     const char *text = claim->value[0] == '\0' ? "hookonce" : claim->value;
 
     if (scheme_claim_is_digest(claim))
-        return jwt_add_digest(s, claim, out);
+        return jwt_add_digest(s, claim, claims, claim->name);
     if (strcmp(text, CLAIM_URL) == 0 && s->policy->url != NULL)
         text = s->policy->url;
     if (text_has_word("iat nbf", claim->name))
-        buf_format(out, "%" PRId64, s->time);
+        jsonbuild_number(claims, claim->name, s->time);
     else if (strcmp(claim->name, "exp") == 0)
-        buf_format(out, "%" PRId64, s->time + LIFETIME_SECONDS);
+        jsonbuild_number(claims, claim->name, s->time + LIFETIME_SECONDS);
     else if (text_has_word("true false", text))
-        buf_text(out, text);
+        jsonbuild_json(claims, claim->name, text);
     else
-        jsonquote(text, strlen(text), out);
+        jsonbuild_bytes(claims, claim->name, text, strlen(text));
     return ST_OK;
 }
 
 static enum status write_claims(const struct scheme_signing *s, struct buf *out)
 {
     const struct scheme_jwt *rules = &s->policy->scheme->jwt;
+    struct jsonbuild claims = jsonbuild_object(jsonbuild_append(out), NULL);
     enum status status = ST_OK;
 
-    buf_text(out, "{");
     for (int i = 0; i < rules->claim_count && status == ST_OK; i++) {
-        if (!is_chosen(rules, &rules->claims[i]))
-            continue;
-        buf_text(out, out->len > 1 ? "," : "");
-        jsonquote(rules->claims[i].name, strlen(rules->claims[i].name), out);
-        buf_text(out, ":");
-        status = add_value(s, &rules->claims[i], out);
+        if (is_chosen(rules, &rules->claims[i]))
+            status = add_claim(s, &rules->claims[i], claims);
     }
-    buf_text(out, "}");
     return status == ST_OK ? buf_status(out, ST_INTERNAL) : status;
 }
 

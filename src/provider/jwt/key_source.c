@@ -83,15 +83,12 @@ static bool fetch_jwks(const struct scheme_policy *policy, struct web_call call,
 
 static void write_plaid_request(const char *credentials, const char *key_id, struct buf *out)
 {
+    struct jsonbuild request = jsonbuild_object(jsonbuild_append(out), NULL);
     size_t len = strcspn(credentials, ":");
 
-    buf_text(out, "{\"client_id\":");
-    jsonquote(credentials, len, out);
-    buf_text(out, ",\"secret\":");
-    jsonquote(credentials + len + 1, strlen(credentials + len + 1), out);
-    buf_text(out, ",\"key_id\":");
-    jsonquote(key_id, strlen(key_id), out);
-    buf_text(out, "}");
+    jsonbuild_bytes(request, "client_id", credentials, len);
+    jsonbuild_bytes(request, "secret", credentials + len + 1, strlen(credentials + len + 1));
+    jsonbuild_bytes(request, "key_id", key_id, strlen(key_id));
 }
 
 /* Reads Plaid's error_code. Returns true if it means that there is no such key. */
@@ -135,7 +132,7 @@ static bool fetch_plaid_key(const char *credentials, const char *key_id, struct 
         return read_plaid_key(response, keys);
     keys->none = read_plaid_error(response);
     if (keys->none)
-        buf_text(&keys->text, "{\"keys\":[]}");
+        jsonbuild_array(jsonbuild_object(jsonbuild_append(&keys->text), NULL), "keys");
     return keys->none;
 }
 

@@ -119,14 +119,7 @@ void cloudevents_escape(const char *header, struct buf *out)
     }
 }
 
-static void add_name(const char *name, struct buf *out)
-{
-    buf_text(out, out->len > 1 ? "," : "");
-    jsonquote(name, strlen(name), out);
-    buf_text(out, ":");
-}
-
-static void add_attribute(const char *name, const char *header, struct buf *out)
+static void add_attribute(const char *name, const char *header, struct jsonbuild event)
 {
     struct buf escaped, value;
 
@@ -139,15 +132,14 @@ static void add_attribute(const char *name, const char *header, struct buf *out)
         unquote(escaped.data, &value);
     buf_release(&escaped);
     percent_decode(&value);
-    add_name(name, out);
     if (buf_failed(&value))
-        buf_starve(out);
+        buf_starve(event.out);
     else
-        jsonquote(value.data, value.len, out);
+        jsonbuild_bytes(event, name, value.data, value.len);
     buf_release(&value);
 }
 
-static void add_attributes(const struct http_request *request, struct buf *out)
+static void add_attributes(const struct http_request *request, struct jsonbuild event)
 {
     char *const *variable = request->variables == NULL ? NULL : request->variables(request->io);
     char name[SCHEME_PLACE_MAX];
@@ -162,61 +154,42 @@ static void add_attributes(const struct http_request *request, struct buf *out)
             name[i] = sensitive_fold(rest[i]);
         name[len] = '\0';
         if (strcmp(name, "data") != 0) /* only the body is the data */
-            add_attribute(name, rest + len + 1, out);
+            add_attribute(name, rest + len + 1, event);
     }
 }
 
-/* Appends data as a JSON value. Returns false, and appends nothing, if it is not valid JSON, or
- * would nest too deeply inside the event. */
-static bool add_json_data(const char *data, size_t len, struct buf *out)
+/* Adds data as a JSON value. Returns false, and adds nothing, if it is not valid JSON, or would
+ * nest too deeply inside the event. */
+static bool add_json_data(const char *data, size_t len, struct jsonbuild event)
 {
-    size_t before = out->len;
+    size_t before = event.out->len;
 
     if (jsonscan_check(data, len) != ST_OK)
         return false;
-    add_name("data", out);
-    buf_add(out, data, len);
-    buf_text(out, "}");
-    if (buf_failed(out) || jsonscan_check(out->data, out->len) == ST_OK)
+    buf_add(jsonbuild_begin(event, "data"), data, len);
+    jsonbuild_end(event);
+    if (buf_failed(event.out) || jsonscan_check(event.out->data, event.out->len) == ST_OK)
         return true;
-    out->len = before;
+    jsonbuild_undo(event, before);
     return false;
-}
-
-/* Appends the data, and closes the event. */
-static void add_data(const char *type, const char *data, size_t len, size_t mark, struct buf *out)
-{
-    bool json = type == NULL || is_json_type(type);
-
-    if (json && add_json_data(data + mark, len - mark, out))
-        return;
-    if ((json || is_text_type(type)) && data_is_text(data, len)) {
-        add_name("data", out);
-        jsonquote(data, len, out);
-    } else {
-        add_name("data_base64", out);
-        buf_text(out, "\"");
-        encode(ENCODE_BASE64, data, len, out);
-        buf_text(out, "\"");
-    }
-    buf_text(out, "}");
 }
 
 void cloudevents_structure(const struct http_request *request, const char *data, size_t len,
                            size_t mark, struct buf *out)
 {
     const char *type = http_param(request, "CONTENT_TYPE");
+    bool json = type == NULL || is_json_type(type);
+    struct jsonbuild event = jsonbuild_object(jsonbuild_append(out), NULL);
 
-    buf_text(out, "{");
-    add_attributes(request, out);
-    if (type != NULL) {
-        add_name("datacontenttype", out);
-        jsonquote(type, strlen(type), out);
-    }
-    if (len == 0)
-        buf_text(out, "}");
+    add_attributes(request, event);
+    if (type != NULL)
+        jsonbuild_bytes(event, "datacontenttype", type, strlen(type));
+    if (len == 0 || (json && add_json_data(data + mark, len - mark, event)))
+        return;
+    if ((json || is_text_type(type)) && data_is_text(data, len))
+        jsonbuild_bytes(event, "data", data, len);
     else
-        add_data(type, data, len, mark, out);
+        jsonbuild_encoded(event, "data_base64", ENCODE_BASE64, data, len);
 }
 
 /* Appends the id with : and % escaped, so that no other source and id give the same key. */

@@ -58,13 +58,11 @@ static enum status without_object(const struct protocol_request *r, const char *
 {
     enum status status;
     struct buf text;
+    struct jsonbuild event = jsonbuild_new_object(&text);
 
-    buf_init(&text, INT_MAX);
-    buf_format(&text, "{\"type\":\"%s\",\"id\":", type);
-    jsonquote(id, strlen(id), &text);
-    buf_text(&text, ",\"request\":");
-    jsonquote(r->event->text, r->event->len, &text);
-    buf_text(&text, "}");
+    jsonbuild_text(event, "type", type);
+    jsonbuild_bytes(event, "id", id, strlen(id));
+    jsonbuild_bytes(event, "request", r->event->text, r->event->len);
     status = use_payload(r, &text);
     r->event->unreadable = parked;
     return status;
@@ -74,13 +72,12 @@ static enum status with_object(const struct protocol_request *r, const char *id,
                                const char *fetched_at, const char *object)
 {
     struct buf text;
+    struct jsonbuild event = jsonbuild_new_object(&text);
 
-    buf_init(&text, INT_MAX);
-    buf_format(&text,
-               "{\"id\":\"%s\",\"type\":\"%s\",\"fetched_at\":\"%s\",\"data\":{\"object\":", id,
-               type, fetched_at);
-    jsonpath_compact(object, &text);
-    buf_text(&text, "}}");
+    jsonbuild_text(event, "id", id);
+    jsonbuild_text(event, "type", type);
+    jsonbuild_text(event, "fetched_at", fetched_at);
+    jsonbuild_compact(jsonbuild_object(event, "data"), "object", object);
     jsonpath_remove(&text, "data.object.webhookUrl", false); /* contains the secret */
     jsonpath_remove(&text, "data.object._embedded.payments.webhookUrl", false);
     return use_payload(r, &text);

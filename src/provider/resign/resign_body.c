@@ -30,24 +30,24 @@ static void add_event(const struct stored_event *event, bool in_list, struct buf
 /* Builds the smallest wrapper that has a list at the path. */
 static void add_at_path(const char *path, const struct stored_event *event, struct buf *out)
 {
-    char closing[JSONSCAN_DEPTH_MAX];
-    struct path_step step;
-    size_t depth = 0;
+    struct jsonbuild parent = jsonbuild_append(out);
+    struct path_step step, previous;
+    const char *name = NULL;
 
-    while (path != NULL && depth < sizeof(closing)) {
+    while (path != NULL) {
         path = path_step(path, &step);
-        closing[depth] = step.kind == PATH_INDEX && step.index == 0 ? ']' : '}';
-        buf_text(out, closing[depth] == ']' ? "[" : "{");
-        if (closing[depth++] == '}') {
-            jsonquote(step.name, step.len, out);
-            buf_text(out, ":");
+        if (step.kind == PATH_INDEX && step.index == 0) {
+            parent = jsonbuild_array(parent, name);
+            name = NULL;
+        } else {
+            parent = jsonbuild_object(parent, name);
+            previous = step;
+            name = previous.name;
         }
     }
-    buf_text(out, "[");
-    add_event(event, true, out);
-    buf_text(out, "]");
-    while (depth > 0)
-        buf_add(out, &closing[--depth], 1);
+    parent = jsonbuild_array(parent, name);
+    add_event(event, true, jsonbuild_begin(parent, NULL));
+    jsonbuild_end(parent);
 }
 
 static void add_wrapped(const struct scheme *scheme, const struct stored_event *event,

@@ -1,5 +1,6 @@
 #include "provider/challenge.h"
 
+#include "common/jsonbuild.h"
 #include "provider/event/place.h"
 #include "scheme_content.h"
 
@@ -170,14 +171,15 @@ static enum status echo(const struct scheme *scheme, const struct buf *value,
         buf_format(&reply->body, "%s: %s\r\n", header, value->data);
         reply->header = reply->body.data;
     } else if (member != NULL) {
+        struct jsonbuild object = jsonbuild_object(jsonbuild_append(&reply->body), NULL);
         struct path_step last;
 
         path_last(member, &last);
-        buf_text(&reply->body, "{\"");
-        add_json(last.name, last.len, &reply->body);
-        buf_text(&reply->body, "\":\"");
+        buf_text(jsonbuild_begin(object, last.name), "\"");
         add_json(value->data, value->len, &reply->body);
-        buf_text(&reply->body, "\"}\n");
+        buf_text(&reply->body, "\"");
+        jsonbuild_end(object);
+        buf_text(&reply->body, "\n");
     } else {
         buf_add(&reply->body, value->data, value->len);
         reply->plain = true;

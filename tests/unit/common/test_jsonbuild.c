@@ -24,6 +24,20 @@ Test(jsonbuild, is_always_complete)
     buf_release(&json);
 }
 
+Test(jsonbuild, undoes_an_addition)
+{
+    struct buf json;
+    struct jsonbuild inner = jsonbuild_object(jsonbuild_new_array(&json), NULL);
+    size_t before = json.len;
+
+    jsonbuild_compact(inner, "first", "[1, \" \"]");
+    cr_expect_str_eq(json.data, "[{\"first\":[1,\" \"]}]");
+    jsonbuild_undo(inner, before);
+    jsonbuild_encoded(inner, "hex", ENCODE_HEX, "\x01\xff", 2);
+    cr_expect_str_eq(json.data, "[{\"hex\":\"01ff\"}]");
+    buf_release(&json);
+}
+
 /* Guards the spelling of the commands' output. */
 Test(jsonbuild, spells_text_like_json_c)
 {
