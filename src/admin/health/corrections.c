@@ -5,6 +5,7 @@
 #include "rules.h"
 
 #include "admin/health/corrections.sql.h"
+#include "common/jsonbuild.h"
 #include "conf/near_miss.h"
 #include "inbox/event_filter.h"
 #include "inbox/forward_rules.h"
@@ -57,25 +58,23 @@ static void classify_unforwarded(struct health *h, struct finding *f, const stru
 static enum status evaluate_unforwarded(struct health *h, struct db *db)
 {
     struct buf sinks;
+    struct jsonbuild list = jsonbuild_new_array(&sinks), item;
     enum status status = ST_OK;
 
-    buf_init(&sinks, INT32_MAX);
     for (const struct conf_sink *s = h->conf->sinks; s < h->conf->sinks + h->conf->sink_count;
          s++) {
         if (s->wrong != NULL || s->forwarded == NULL || s->forwarded->wrong != NULL)
             continue;
-        buf_format(&sinks,
-                   "%s{\"sink\":\"%s\",\"section\":\"%s\",\"filter\":", sinks.len == 0 ? "[" : ",",
-                   s->name, s->forwarded->name);
-        forward_filter_digests(s, &sinks);
-        buf_text(&sinks, ",\"rules\":");
-        forward_rules(s->forwarded, s, &sinks);
-        buf_text(&sinks, "}");
+        item = jsonbuild_object(list, NULL);
+        jsonbuild_text(item, "sink", s->name);
+        jsonbuild_text(item, "section", s->forwarded->name);
+        forward_filter_digests(s, jsonbuild_begin(item, "filter"));
+        jsonbuild_end(item);
+        forward_rules(s->forwarded, s, jsonbuild_begin(item, "rules"));
+        jsonbuild_end(item);
     }
-    if (sinks.len > 0 || buf_failed(&sinks)) {
-        buf_text(&sinks, "]");
+    if (!jsonbuild_is_empty(list))
         status = run_on_recent(h, db, corrections_forwards_sql, &sinks, classify_unforwarded);
-    }
     buf_release(&sinks);
     return status;
 }

@@ -84,7 +84,7 @@ static void add_site(struct jsonbuild sites, const struct site_entry *site, cons
 {
     const char *own = jsontext_begin(site_stdout(site));
     struct buf json;
-    struct jsonbuild item = jsonbuild_reopen(&json);
+    struct jsonbuild item;
 
     if (*own != '{' || jsonscan_check(own, strlen(own)) != ST_OK)
         own = "{}";
@@ -92,6 +92,7 @@ static void add_site(struct jsonbuild sites, const struct site_entry *site, cons
     jsonpath_compact(own, &json);
     if (site->result.status != ST_OK)
         jsonpath_remove(&json, "error", false);
+    item = jsonbuild_reopen(&json);
     jsonbuild_text(item, "site", site->name);
     jsonbuild_number(item, "exit_code", status_exit(site->result.status));
     if (site->result.status != ST_OK) {

@@ -139,7 +139,7 @@ void setup_home(const struct setup *s)
     if (s->dry || (create_owned(s, state_dir(), 0755) && create_owned(s, path, 0700)))
         setup_created(s, "%s, the home for commands that hookonce runs", path);
     else
-        (void)cmd_fail(ST_OK, "commands will have no home: %s: %s", path, strerror(errno));
+        cmd_warn("commands will have no home: %s: %s", path, strerror(errno));
 }
 
 static bool skip_spool(const char *path, const char *why)
