@@ -4,6 +4,7 @@ import threading
 import time
 
 import hook
+import pooler
 from dispatch_case import Dispatch, put
 
 
@@ -51,6 +52,17 @@ class Turns(Dispatch):
         for process in [self.start("--drain", "--jobs", "3"), self.start("--drain")]:
             self.assertEqual(process.wait(hook.PATIENCE), 0)
         self.assertEqual((self.order, self.overlaps, self.published()), (names, 0, 60))
+
+    @hook.slow
+    def test_through_a_pooler(self):
+        """Four processes share two sessions."""
+        pool = pooler.Pooler(self.db.one("SHOW unix_socket_directories"), pool=2)
+        self.addCleanup(pool.close)
+        names = [str(n) for n in range(40)]
+        self.backlog(names, "concurrency = 1")
+        self.gate.set()
+        self.drain("--jobs", "4", "--database", pool.url(self.db.name))
+        self.assertEqual((self.order, self.overlaps, self.published()), (names, 0, 40))
 
     def test_claim_sees_a_lease_that_is_committed_while_it_waits(self):
         self.backlog("ab", "concurrency = 1")

@@ -29,6 +29,7 @@ class CheckedSite(queue_site.Site):
         self.apps = {app.name: app for app in self.routes + self.subscribers}
         self.events, self.stored, self.redacted = {}, {}, set()  # stored has each event's time of arrival
         self.marking_sinks = set()
+        self.hanging_sink = None  # its request gets no response until the interruption is over
         self.flaky, self.interruption, self.racing, self.leased_until = False, None, (), 0
 
     def disconnect(self):
@@ -112,7 +113,8 @@ class CheckedSite(queue_site.Site):
 
     def ready(self, app):
         """The events that nothing but their schedule keeps from being sent to this application."""
-        if not app.schedule.is_open(app.run) or self.takes_turns and app.run.began < self.leased_until:
+        turn_is_taken = self.takes_turns and (app.run.began < self.leased_until or app.sink == self.hanging_sink)
+        if not app.schedule.is_open(app.run) or turn_is_taken:
             return []
         return [event for event in app.unfinished
                 if event in app.model.wanted and self.takes(app, event) and not app.is_busy_with(event)
@@ -134,7 +136,9 @@ class CheckedSite(queue_site.Site):
         headers = app.serve(event, key, response)
         interruption, self.interruption = self.interruption, None
         if interruption:
+            self.hanging_sink = app.sink
             interruption()
+            self.hanging_sink = None
         return response.status, headers
 
     def serve_probe(self, destination, headers):
