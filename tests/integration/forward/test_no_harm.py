@@ -2,7 +2,9 @@
 
 A provider with Svix's retry schedule (https://docs.svix.com/retries) sends the same events to the sites of harm_sites.py, first directly
 and then through hookonce, on a simulated clock. Each site fails twice. An event arrives just after the first fault. None arrives after
-the second, so hookonce must notice that recovery by itself. Times are minutes since the start."""
+the second, so hookonce must notice that recovery by itself. Times are minutes since the start.
+
+The class Backlog has no faults. It sends two events about one customer to a route that is right only for one event at a time."""
 import base64
 import functools
 import hmac
@@ -10,6 +12,8 @@ import http.client
 import json
 import os
 import pathlib
+import pwd
+import re
 import subprocess
 import tempfile
 import unittest
@@ -269,3 +273,90 @@ class Php(NoHarm, unittest.TestCase):
 @hook.slow
 class Django(NoHarm, unittest.TestCase):
     stack = harm_sites.Django
+
+
+@hook.slow
+class Backlog(hook.Case):
+    """The provider sends a customer's second event when the first has had its response. hookonce responds before the route has run, so
+    both events can be waiting when it starts to send."""
+    # For each habit: the two events' data, and the account that they leave, in turn and if the second overtakes the first.
+    HABITS = {"last write wins": (({"status": "active"}, {"status": "canceled"}), ("canceled", 0), ("active", 0)),
+              "read, add, save": (({"credits": 100}, {"credits": 100}), ("new", 200), ("new", 100))}
+    API_SECONDS = 1
+
+    def events(self, habit):
+        first, second = ({"customer": harm_sites.Accounts.CUSTOMER, **data} for data in self.HABITS[habit][0])
+        return hook.event("evt_1", "customer.updated", {"slower_than": "evt_2", **first}), hook.event("evt_2", "customer.updated", second)
+
+    def command(self, *args):
+        run = subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
+        self.assertEqual(run.returncode, 0, run)
+
+    def configure(self, site, top, edit):
+        """The endpoint's section is the one that setup writes, after edit."""
+        db, directory = hook.Database(), self.enterContext(tempfile.TemporaryDirectory())
+        self.addCleanup(db.close)
+        conf = pathlib.Path(directory, "conf")
+        self.env = hook.environment(HOOKONCE_CONF=str(conf), TMPDIR=directory, STATE_DIRECTORY=directory, SECRET=hook.SECRET)
+        conf.touch(0o600)
+        conf.write_text("database = %s\n[endpoint other]\npath = /other\nprovider = github\nsecret = k3y0123456789\n" % db.url)
+        self.command("setup", "--yes", "--server", "none", "--config", str(conf), "--user", pwd.getpwuid(os.geteuid()).pw_name, "--provider", "stripe",
+                     "--endpoint", "billing", "--path", hook.PATH, "--secret", "env:SECRET", "--forward", site.url)
+        section = "".join(conf.read_text().partition("[endpoint billing]")[1:])
+        conf.write_text("database = %s\n%s\n%stimeout = 10m\n" % (db.url, top, edit(section)))
+
+    def post(self, events):
+        """Like a web server, this waits for the response and not for the process, which may go on to drain."""
+        for body in events:
+            process = self.enterContext(subprocess.Popen([hook.FCGI], env={**self.env, **hook.signed(body)}, stdin=subprocess.PIPE,
+                                                         stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+            process.stdin.write(body)
+            process.stdin.close()
+            self.assertAnswer(hook.Answer(process.stdout.read(), ""), 200, "accepted")
+
+    def cron(self, events):
+        self.post(events)
+        self.command("worker", "--drain", "--max-time", "4m")
+
+    def drain(self, events):
+        self.post(events)
+
+    def pause(self, events):
+        """The dispatcher has two processes, as under systemd."""
+        self.command("forward", "pause", "billing")
+        dispatcher = subprocess.Popen([hook.OPERATOR, "dispatch", "--jobs", "2"], env=self.env, stderr=subprocess.DEVNULL)
+        self.addCleanup(dispatcher.wait)
+        self.addCleanup(dispatcher.terminate)
+        self.post(events)
+        self.command("forward", "resume", "billing")
+
+    def account_after(self, habit, sender, api_seconds, edit):
+        site = harm_sites.Accounts(api_seconds)
+        self.addCleanup(site.close)
+        self.configure(site, "drain = 60s" if sender == self.drain else "", edit)
+        sender(self.events(habit))
+        hook.wait_for(lambda: len(site.effects()) == 2, hook.PATIENCE, "both events")
+        return site.account()
+
+    def assertOnlyTheKeyPreventsHarm(self, sender):
+        """Without concurrency, the section is what release 1.4.0's setup wrote."""
+        for habit, (_, right, wrong) in self.HABITS.items():
+            with self.subTest(habit):
+                self.assertEqual(self.account_after(habit, sender, self.API_SECONDS, lambda section: section), right)
+                self.assertEqual(self.account_after(habit, sender, 60, lambda section: re.sub(r"(?m)^(#|concurrency =).*\n", "", section)), wrong)
+
+    def test_directly(self):
+        for habit, (_, right, _) in self.HABITS.items():
+            site = harm_sites.Accounts(self.API_SECONDS)
+            self.addCleanup(site.close)
+            self.assertEqual([hook.http(site.port, body).status for body in self.events(habit)], [200, 200])
+            self.assertEqual(site.account(), right, habit)
+
+    def test_cron(self):
+        self.assertOnlyTheKeyPreventsHarm(self.cron)
+
+    def test_drain(self):
+        self.assertOnlyTheKeyPreventsHarm(self.drain)
+
+    def test_pause(self):
+        self.assertOnlyTheKeyPreventsHarm(self.pause)

@@ -15,6 +15,7 @@ import contextlib
 import os
 import pathlib
 import shutil
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -132,3 +133,31 @@ class Django(Site):
     def install(self):
         self.env["PYTHONPATH"] = hook.ROOT + "/src/sdk/python"
         return [sys.executable, "-B", SOURCES / "django_site.py"]
+
+
+class Accounts(Site):
+    """A PHP site with several workers, whose route keeps a customer's account without locks and without once(). It has two habits:
+
+        last write wins    it stores the status that the event has
+        read, add, save    it reads the credits, and stores their sum with the event's
+
+    Before it writes, it spends up to api_seconds on an event that has "slower_than", which names the customer's next event."""
+    CUSTOMER = "cus_1"
+
+    def __init__(self, api_seconds):
+        self.port, self.dir = hook.free_port(), pathlib.Path(tempfile.mkdtemp(prefix="site", dir=os.environ.get("TEST_RUN_DIRECTORY")))
+        self.url = "http://127.0.0.1:%d/stripe" % self.port
+        self.sql("CREATE TABLE effects (event_id TEXT)")
+        self.sql("CREATE TABLE accounts (customer TEXT, status TEXT, credits INTEGER)")
+        self.sql("INSERT INTO accounts VALUES ('%s', 'new', 0)" % self.CUSTOMER)
+        env = hook.environment(SITE=str(self.dir), API_SECONDS=str(api_seconds), PHP_CLI_SERVER_WORKERS="4")
+        self.process = subprocess.Popen(["php", "-d", "display_errors=0", "-S", "127.0.0.1:%d" % self.port, SOURCES / "accounts.php"], env=env,
+                                        stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
+        hook.wait_for(self.listens, 60, "the site")
+
+    def stop(self):
+        os.killpg(self.process.pid, signal.SIGKILL)
+        super().stop()
+
+    def account(self):
+        return self.sql("SELECT status, credits FROM accounts")[0]
