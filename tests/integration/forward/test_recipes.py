@@ -20,8 +20,11 @@ class Recipes(Forward):
         subprocess.run(["sh", "-ec", script], env=env, cwd=self.dir, check=True, timeout=hook.PATIENCE)
 
     def notify(self, name, branch, outcome):
-        body = json.dumps({"ref": "refs/heads/" + branch, "after": name}).encode()
-        headers = {"X-GitHub-Event": "push", "X-GitHub-Delivery": name, "X-Hub-Signature-256": "sha256=" + mac("k", body).hex()}
+        self.post_event("push", name, {"ref": "refs/heads/" + branch, "after": name}, outcome)
+
+    def post_event(self, event_type, name, members, outcome):
+        body = json.dumps(members).encode()
+        headers = {"X-GitHub-Event": event_type, "X-GitHub-Delivery": name, "X-Hub-Signature-256": "sha256=" + mac("k", body).hex()}
         self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/github", headers=headers), body), 200, outcome)
 
     def push(self, name, build=""):
@@ -52,6 +55,34 @@ class Recipes(Forward):
         self.assertEqual(builds.read_text().split(), ["slow", "newest"])
         self.assertEqual(os.stat(self.dir + "/site/build").st_mode & 0o777, 0o755)
         self.assertEqual(self.forwards("published_at IS NULL"), [])
+
+    def test_a_failed_build_does_not_undo_a_rollback(self):
+        self.configure(GITHUB + guides.blocks("forward-recipes", "Deploy on push")[0].replace("/srv", self.dir))
+        self.assertNotIn("# line", self.cli("config"))
+        self.shell("git init -qb main origin; git clone -q origin site")
+        builds, live = pathlib.Path(self.dir, "builds"), pathlib.Path(self.dir, "site/build")
+        for name, build in ("good", ""), ("broken", "echo syntax error >&2; exit 1"):
+            self.push(name, build)
+            self.dispatch()
+        self.assertIn("syntax error", self.operator("causes").stdout)
+        self.shell("git -C site reset -q --hard HEAD^")
+        self.db.set_state("due", "published_at IS NULL")
+        self.dispatch()
+        self.assertEqual((builds.read_text().split(), "good" in live.read_text()), (["good", "broken"], True))
+        self.push("fix")
+        self.dispatch()
+        self.assertEqual((builds.read_text().split(), self.forwards("published_at IS NULL")), (["good", "broken", "fix"], []))
+
+    def test_a_value_from_the_event_stays_text(self):
+        self.configure(GITHUB + guides.blocks("forward-recipes", "Pass a value from the event")[0].replace("/srv/site", self.dir))
+        script, tags = pathlib.Path(self.dir, "release"), pathlib.Path(self.dir, "tags")
+        script.write_text("#!/bin/sh\nprintf '%%s\\n' \"$@\" >>%s\n" % tags)
+        script.chmod(0o755)
+        tag = "v1 * $(echo a);`echo b`'\""
+        for name, release in ("tagged", {"tag_name": tag}), ("untagged", {}):
+            self.post_event("release", name, {"action": "published", "release": release}, "accepted")
+        self.dispatch()
+        self.assertEqual(tags.read_text(), tag + "\n")
 
     def test_local_development(self):
         commands = guides.blocks("forwarding", "Develop locally")[0].replace("sudo ", "")
