@@ -71,6 +71,15 @@ class Serve(ServeCase):
             self.assertNotRegex(listed, hook.SECRET + "|hunter2")
             self.assertEqual(self.serve.interrupt(), 0)
 
+    @hook.long
+    def test_a_key_for_retention_makes_it_purge_another_database(self):
+        self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at)"
+                    " VALUES ('stripe', 'a', 'evt_1', 'a.b', '{\"n\": 1}', now() - interval '8 days')")
+        pathlib.Path(self.user.home, "own.conf").write_text(
+            "database = %s\nkeep_payloads = 7d\n[endpoint a]\npath = /a\nprovider = stripe\nsecret = env:MINE\n" % self.db.url)
+        self.start("--config", "own.conf", MINE=hook.SECRET)
+        hook.wait_for(lambda: self.db.count("webhook_inbox", "payload = '{}'") == 1, what="the purge")
+
     def test_mistakes_get_their_remedy(self):
         busy = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         self.says(1, "is in use: choose another with --port", "serve", *STRIPE, "--port", str(busy.getsockname()[1]))

@@ -150,6 +150,12 @@ class Tasks(GuideCase):
         self.shell("hookonce worker --drain")
         self.assertEqual((self.db.count("contacts"), self.db.count("webhook_reviews", "resolved_at IS NULL")), (1, 0))
 
+    def test_change_how_long_data_is_kept(self):
+        self.configure()
+        self.assertShown("retention", "Data retention")
+        self.configure(top=guides.blocks("retention", "Change how long data is kept")[0])
+        self.assertShown("retention", "Change how long data is kept", 1)
+
     def test_retry_a_forward_for_longer(self):
         self.configure("forward = http://127.0.0.1:3000/stripe\n" + guides.blocks("retries", "Retry a forward for longer")[0])
         self.assertShown("retries", "Retry a forward for longer", 1)
@@ -194,8 +200,6 @@ class Tasks(GuideCase):
         self.assertShown("monitoring", "Health check")
         self.assertShown("providers", "Add an endpoint")
         self.assertShown("retention", "Data retention")
-        self.configure(top=guides.blocks("retention", "Change how long data is kept")[0])
-        self.assertShown("retention", "Change how long data is kept", 1)
         self.assertEqual(self.db.count("webhook_inbox", "payload ? 'data'"), 1)
 
     def test_the_readmes_forward(self):
