@@ -483,7 +483,7 @@ static void check_required_keys(struct conf_reader *r, const struct conf_endpoin
 
 /* Returns the host from which to fetch certificates instead of the provider's, or NULL. The key
  * "api" names it, unless it is one of PayPal's api-m hosts: those only select live or sandbox for
- * reconcile, while deliveries refer to certificates on the api hosts. */
+ * reconcile, while requests refer to certificates on the api hosts. */
 static const char *certificate_host(const struct conf_endpoint *e)
 {
     const struct scheme_certificate *c = e->policy.scheme->certificate;

@@ -34,7 +34,7 @@ static bool may_resend_signature(const struct conf_endpoint *e)
 }
 
 /* A retry with its original signature must still be accepted, so the tolerance covers the whole
- * retry window. The exception is a provider whose every delivery counts as a new event: there, only
+ * retry window. The exception is a provider whose every request counts as a new event: there, only
  * a short tolerance limits replay attacks. */
 static int default_tolerance(const struct conf_endpoint *e)
 {
@@ -139,7 +139,7 @@ bool conf_outlasts_outage(const struct conf_endpoint *e)
 enum {
     BODY_MAX = 1 << 20,
     PROVIDER_TIMEOUT_MS = 10000, /* if neither the file nor the preset gives one */
-    BUDGET_MS = 5000,            /* the maximum time budget of a delivery */
+    BUDGET_MS = 5000,            /* the maximum time budget of a request */
     NO_RETRIES_BUDGET_MS = 8000, /* the maximum if the provider never retries */
     DEADLINE_MS = 4000,
     RECORD_MS = 1000, /* the most that conf_record_ms reserves */
@@ -155,7 +155,7 @@ int conf_record_ms(const struct conf_endpoint *e)
     return min_int(RECORD_MS, e->budget_ms / 8 * 5);
 }
 
-/* Sets a delivery's time budget to at most four fifths of the provider's timeout, which leaves the
+/* Sets a request's time budget to at most four fifths of the provider's timeout, which leaves the
  * rest for the network, and fits the handler's deadline into the budget. */
 static void apply_time_defaults(struct conf_endpoint *e)
 {

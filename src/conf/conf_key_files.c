@@ -52,7 +52,7 @@ void conf_read_public_keys(struct conf_reader *r, struct conf_endpoint *e)
     buf_wipe(&text);
 }
 
-/* A delivery is verified with each signer's certificate in turn, by RSA. */
+/* A request is verified with each signer's certificate in turn, by RSA. */
 static const char *check_signer(const struct buf *der, const void *self UNUSED)
 {
     return pubkey_problem(ALGORITHM_RSA, false, der->data, der->len);

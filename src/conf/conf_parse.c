@@ -101,7 +101,7 @@ static bool begin_alerts(struct conf_reader *r)
 }
 
 /* Begins a section of unknown kind, which may be a misspelled endpoint. It is parsed as an endpoint
- * with an error, so that deliveries to its path are treated like those to any unusable endpoint,
+ * with an error, so that requests to its path are treated like those to any unusable endpoint,
  * and not as requests for an unknown path. */
 static bool begin_unknown(struct conf_reader *r, const char *line)
 {

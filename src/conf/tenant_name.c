@@ -67,7 +67,7 @@ void conf_tenant_directory(const struct conf_endpoint *section, char path[CONF_P
 }
 
 /* On a case-insensitive file system, every spelling of a name would be a separate tenant with the
- * same secret, and a captured delivery could be applied once for each. Returns whether a name is
+ * same secret, and a captured request could be applied once for each. Returns whether a name is
  * such an alias of the lower-case name. */
 static bool is_other_spelling(const char *written, const char *name, const struct stat *file)
 {

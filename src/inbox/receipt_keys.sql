@@ -1,4 +1,4 @@
--- Chooses the keys of $events. $window_seconds is the duplicate window, and $age_ms the age of the delivery.
+-- Chooses the keys of $events. $window_seconds is the duplicate window, and $age_ms the age of the request.
 -- $signature_seconds, the age of its signature, lets a replay fall into its original's window.
 --
 -- The occurrences of a recurring id have the keys ID, ID~0000000002 and so on. Each one's window
@@ -9,7 +9,7 @@
 WITH clock AS (
   SELECT arrived - make_interval(secs => $window_seconds + greatest($signature_seconds, 0)) AS earliest,
          arrived + make_interval(secs => $window_seconds + 60) AS latest -- a receipt is written after its arrival
-    FROM (SELECT now() - $age_ms * interval '1 millisecond') AS delivery (arrived)
+    FROM (SELECT now() - $age_ms * interval '1 millisecond') AS arrival (arrived)
 ), given AS (
   SELECT *, CASE WHEN octet_length(id) <= 244 THEN id
                  ELSE encode(sha256(convert_to(id, 'UTF8')), 'hex') END AS stem

@@ -1,7 +1,7 @@
 -- The receive statement: stores events and applies them, in one transaction.
 --
--- It takes a list of events of one endpoint. That may be the deliveries of a batch, or the elements
--- of one request; a single delivery is a list of one. It inserts a receipt for each event, and
+-- It takes a list of events of one endpoint. That may be the requests of a batch, or the elements
+-- of one request; a single event is a list of one. It inserts a receipt for each event, and
 -- everything after that reads the inserted rows. So an effect cannot happen without its receipt, or
 -- for a duplicate. If an effect fails, the statement fails, and no receipt is written.
 --

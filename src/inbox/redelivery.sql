@@ -11,7 +11,7 @@
 -- Arrays with an element for each event. $raw_body has its exact bytes if they differ from the
 -- payload, and $kept_body those that a variant stores.
 -- set: redelivered $n $event_id $older_id $event_type $payload $raw_body $kept_body
--- $must_write: the delivery has committed nothing yet.
+-- $must_write: the request has committed nothing yet.
 -- set: redelivery_common $provider $endpoint $list_request $rules $must_write
 
 -- name: redelivery
@@ -75,7 +75,7 @@ WITH given AS (
       FROM (SELECT key, is_unprocessed, count(*) AS times FROM compared
              GROUP BY key, is_unprocessed ORDER BY key COLLATE "C") AS keys
 
--- 5. Count the deliveries. A skipped receipt is not counted, unless the delivery would otherwise
+-- 5. Count the requests. A skipped receipt is not counted, unless the request would otherwise
 --    write nothing: its response needs a COMMIT that waits for replication.
 ), counted AS (
     UPDATE webhook_inbox AS w SET deliveries = deliveries + times, last_delivery_at = now()
@@ -86,7 +86,7 @@ WITH given AS (
                                      AND (SELECT count(*) FROM compared) = cardinality($n))
     RETURNING event_id
 
--- 6. Wait until no other delivery is keeping variants for this endpoint: two must not keep the same
+-- 6. Wait until no other request is keeping variants for this endpoint: two must not keep the same
 --    one, and one of them may have skipped the receipt's lock. Reading counted first makes this the
 --    last lock, so that it is never held while waiting for a handler.
 ), turn AS MATERIALIZED (

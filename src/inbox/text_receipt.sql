@@ -1,4 +1,4 @@
--- Counts a delivery at the receipt that the member as_text of $context describes, and returns a row if there is one.
+-- Counts a request at the receipt that the member as_text of $context describes, and returns a row if there is one.
 -- The receipt must have the same bytes, unless they were purged. If the type recurs, as_text has the duplicate window,
 -- and the receipt may be any occurrence within it. That, $age_ms and $signature_seconds are as in receipt_keys.sql.
 

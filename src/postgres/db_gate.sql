@@ -16,7 +16,7 @@ SELECT 'webhook_inbox'::regclass,
             THEN 'row-level security is enabled: hookonce reads the policies' ELSE '0' END::integer
 
 -- name: db_gate_bindings_unsecured
--- The same for db_set_receiver. It avoids the catalogue, because plain CGI runs it for every delivery.
+-- The same for db_set_receiver. It avoids the catalogue, because plain CGI runs it for every request.
 SELECT 'webhook_inbox'::regclass,
        CASE WHEN row_security_active(to_regclass('webhook_handlers'))
             THEN 'row-level security is enabled: hookonce reads the policies' ELSE '0' END::integer

@@ -1,7 +1,7 @@
 -- What the database records about spools (spool_db.c).
 
 -- name: spool_db_arrival
--- Adds the time at which a spooled delivery arrived to the history of its receipts. A file may be
+-- Adds the time at which a spooled request arrived to the history of its receipts. A file may be
 -- replayed twice. All its events are noted by this one statement, so the history of the first event
 -- tells whether that has happened already.
 -- $event_ids: one per line. $arrived_us: since 1970.

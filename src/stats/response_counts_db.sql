@@ -48,7 +48,7 @@ VALUES ($process, now() + $delay_ms * interval '1 millisecond', CASE WHEN $exits
    SET seen_at = excluded.seen_at, ended_at = excluded.ended_at
 
 -- name: failed_events_add
--- Counts failed deliveries of one event, and returns whether that opened a row. When the table has
+-- Counts failed requests of one event, and returns whether that opened a row. When the table has
 -- no room, a new event is counted in the overflow row of its section. An event that an operator has
 -- skipped stays resolved, but a resolved row that stands for several events is opened again. A test
 -- event's row has resolved_at = '-infinity', so that it never counts as a failure.

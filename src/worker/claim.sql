@@ -84,7 +84,7 @@ SELECT provider, endpoint, event_id, greatest($due_at::timestamptz - make_interv
                    WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id) AND attempt IS NOT NULL
                    ORDER BY at DESC, attempt DESC LIMIT 1) AS last ON true
  WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id)
-   -- Without a history, an error is the delivery's own, that of attempt 1; or else the history was purged.
+   -- Without a history, an error is the request's own, that of attempt 1; or else the history was purged.
    AND $attempt - 1 <> coalesce(last.attempt, CASE WHEN last_error IS NULL THEN 0 WHEN $attempt <= 3 THEN 1 END)
 RETURNING to_json(at) #>> '{}', $due_at
 

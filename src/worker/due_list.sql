@@ -1,5 +1,5 @@
 -- Lists the keys of due receipts, oldest first. $since: the Unix time to start from, or null.
--- The first row also has the next scan's start, which allows for deliveries
+-- The first row also has the next scan's start, which allows for requests
 -- that have yet to commit. Its key is null if nothing is due.
 SELECT key, floor(extract(epoch FROM
          greatest('epoch', least(available_at, now() - interval '5 seconds'))))::bigint
