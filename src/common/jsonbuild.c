@@ -22,7 +22,7 @@ void jsonquote(const char *bytes, size_t len, struct buf *out)
 {
     size_t copied = 0, i = 0;
 
-    buf_text(out, "\"");
+    buf_add(out, "\"", 1);
     while (i < len) {
         unsigned char c = (unsigned char)bytes[i];
         size_t step = c < 0x80 ? c != 0 : jsontext_utf8(bytes + i, len - i);
@@ -36,7 +36,7 @@ void jsonquote(const char *bytes, size_t len, struct buf *out)
         copied = ++i;
     }
     buf_add(out, bytes + copied, len - copied);
-    buf_text(out, "\"");
+    buf_add(out, "\"", 1);
 }
 
 /* Appends a string with the short escapes that people expect to read. */
@@ -44,7 +44,7 @@ static void quote_text(const char *text, struct buf *out)
 {
     static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
 
-    buf_text(out, "\"");
+    buf_add(out, "\"", 1);
     while (*text != '\0') {
         size_t plain = 0;
         const char *found;
@@ -62,7 +62,7 @@ static void quote_text(const char *text, struct buf *out)
             add_escape((unsigned char)*text, out);
         text++;
     }
-    buf_text(out, "\"");
+    buf_add(out, "\"", 1);
 }
 
 struct jsonbuild jsonbuild_append(struct buf *out)
@@ -106,10 +106,11 @@ struct buf *jsonbuild_begin(struct jsonbuild parent, const char *name)
     if (buf_failed(out))
         return out;
     out->len -= (size_t)parent.depth;
-    buf_text(out, first ? "" : ",");
+    if (!first)
+        buf_add(out, ",", 1);
     if (name != NULL) {
         jsonquote(name, strlen(name), out);
-        buf_text(out, ":");
+        buf_add(out, ":", 1);
     }
     return out;
 }

@@ -4,9 +4,7 @@
 #include "postgres/db_named.h"
 
 #include <arpa/inet.h>
-#include <inttypes.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,13 +42,25 @@ void db_bytes(struct db_params *p, const void *bytes, size_t len)
     db_param(p, OID_BYTEA, bytes, len, FORMAT_BINARY);
 }
 
+/* Avoids printf, because every received event binds several numbers. */
 void db_int(struct db_params *p, int64_t value)
 {
-    char *text = p->number[p->count < DB_PARAMS_MAX ? p->count : 0];
+    uint64_t rest = value < 0 ? -(uint64_t)value : (uint64_t)value;
+    char *at;
 
-    if (p->count < DB_PARAMS_MAX)
-        snprintf(text, sizeof(p->number[0]), "%" PRId64, value);
-    db_param(p, OID_INT8, text, 0, FORMAT_TEXT);
+    if (p->count >= DB_PARAMS_MAX) {
+        p->overflow = true;
+        return;
+    }
+    at = p->number[p->count] + sizeof(p->number[0]);
+    *--at = '\0';
+    do {
+        *--at = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (value < 0)
+        *--at = '-';
+    db_param(p, OID_INT8, at, 0, FORMAT_TEXT);
 }
 
 void db_int_null(struct db_params *p)
