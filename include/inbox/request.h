@@ -82,8 +82,8 @@ enum status request_follow_up(struct request *r) MUST_CHECK;
  * them. ST_NOMEM. */
 enum status request_split(struct request *r) MUST_CHECK;
 
-/* Adds "test", "builtin_handlers", "unreadable", "original", "filters" and "as_text" to the request
- * context, where they apply. ST_NOMEM, ST_INTERNAL. */
+/* Adds "test", "builtin_handlers", "unreadable", "original" and "filters" to the request context,
+ * where they apply. ST_NOMEM. */
 enum status request_annotate(struct request *r) MUST_CHECK;
 
 /* Appends something about the i-th event of a request. */

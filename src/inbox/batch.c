@@ -11,8 +11,8 @@
 #include "duplicates.h"
 #include "inbox/pipeline.h"
 #include "inbox/receipt_key.h"
+#include "inbox/text_receipt.h"
 #include "plan.h"
-#include "text_receipt.h"
 
 #include <stdlib.h>
 #include <string.h>

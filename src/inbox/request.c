@@ -8,7 +8,6 @@
 #include "provider/original.h"
 #include "provider/redelivery.h"
 #include "provider/test_mark.h"
-#include "text_receipt.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -209,8 +208,6 @@ enum status request_note_arrival(struct request *r, int64_t arrived_us)
 
 enum status request_annotate(struct request *r)
 {
-    enum status status = text_receipt_describe(r);
-
     r->test |= r->event.type != NULL && strcmp(r->event.type, TEST_EVENT_TYPE) == 0;
     if (r->test)
         jsonbuild_bool(request_open_context(r), "test", true);
@@ -222,7 +219,7 @@ enum status request_annotate(struct request *r)
         add_original(r, request_open_context(r));
         add_filters(r->endpoint, request_open_context(r));
     }
-    return status == ST_OK ? buf_status(&r->context, ST_NOMEM) : status;
+    return buf_status(&r->context, ST_NOMEM);
 }
 
 enum status request_receipt(struct request *r, struct receipt *receipt)

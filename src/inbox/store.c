@@ -3,11 +3,11 @@
 #include "common/clock.h"
 #include "inbox/receipt_key.h"
 #include "inbox/receive.h"
+#include "inbox/text_receipt.h"
 #include "list.h"
 #include "plan.h"
 #include "postgres/wake.h"
 #include "signature_reuse.h"
-#include "text_receipt.h"
 
 enum {
     TRIES = 3,

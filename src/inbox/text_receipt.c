@@ -1,4 +1,4 @@
-#include "text_receipt.h"
+#include "inbox/text_receipt.h"
 
 #include "common/clock.h"
 #include "inbox/event_filter.h"
