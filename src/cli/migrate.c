@@ -8,7 +8,6 @@
 #include "outbox/restore.h"
 
 #include <stdio.h>
-#include <string.h>
 
 /* Refuses when the search_path begins with a missing schema: the tables would be made in another
  * schema. */

@@ -6,9 +6,6 @@
 #include "postgres/db_gate.sql.h"
 #include "sqlstate.h"
 
-#include <stdio.h>
-#include <string.h>
-
 enum { INBOX, HANDLERS, VERSION }; /* the first columns of the version check */
 
 bool db_require_schema(struct db *db, bool required)

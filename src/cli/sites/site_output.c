@@ -6,7 +6,6 @@
 #include "common/text.h"
 #include "site_list.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>

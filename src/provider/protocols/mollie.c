@@ -10,7 +10,6 @@
 #include "provider/test_mark.h"
 #include "provider/unreadable.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
