@@ -187,11 +187,6 @@ const char *db_error(const struct db *db)
     return db->failure.sqlstate[0] != '\0' ? db->failure.record : db->failure.message;
 }
 
-bool db_failed_with(const struct db *db, const char *sqlstate)
-{
-    return strncmp(db->failure.sqlstate, sqlstate, strlen(sqlstate)) == 0;
-}
-
 const char *db_file_problem(const struct db *db)
 {
     return db->file_problem[0] != '\0' ? db->file_problem : NULL;

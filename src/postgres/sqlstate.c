@@ -2,7 +2,7 @@
 
 #include "common/buf.h"
 #include "common/compiler.h"
-#include "postgres/db.h"
+#include "db_session.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -42,6 +42,11 @@ enum status sqlstate_classify(const char *sqlstate)
             return rows[i].status;
     }
     return ST_DB_SQL;
+}
+
+bool db_failed_with(const struct db *db, const char *sqlstate)
+{
+    return strncmp(db->failure.sqlstate, sqlstate, strlen(sqlstate)) == 0;
 }
 
 bool db_disk_full(const char *record)
