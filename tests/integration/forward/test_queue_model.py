@@ -12,7 +12,7 @@ from queue_history import History
 
 # With B set to a build of 1.2.0, 11 finds a newer state that is discarded after a restore, 159 a message that an edit drops, and
 # 198 a bad event that runs too often beside a good one that is postponed. 195 has tenants, outages and a daemon. The last two take turns.
-SEEDS = "11,159,195,198,1000,1001"
+SEEDS = "11,159,195,198,1001,1002"
 
 
 def seeds():
