@@ -4,8 +4,8 @@
  * 3. conf_check.c and conf_check_sink.c validate the sections, apply the defaults
  *    (conf_defaults.c) and resolve the secrets (conf_secret.c).
  *
- * The tables of keys are in conf_keys.c, conf_hmac.c, conf_jwt.c, retry.c, conf_sink.c,
- * conf_retention.c and conf_alerts.c. */
+ * The tables of keys are in conf_keys.c, conf_hmac.c, conf_jwt.c, retry.c, conf_sink.c and
+ * conf_alerts.c. */
 #ifndef HOOKONCE_CONF_KEYS_H
 #define HOOKONCE_CONF_KEYS_H
 

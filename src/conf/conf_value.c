@@ -299,6 +299,19 @@ static bool parse_seconds(const struct conf_key *key, const char *value, int *ou
     return true;
 }
 
+bool conf_parse_retention(const struct conf_key *key, const char *value, int *seconds)
+{
+    long ms;
+
+    if (strcasecmp(value, "forever") == 0)
+        *seconds = KEEP_FOREVER;
+    else if (conf_time(value, &ms) && ms >= 1000)
+        *seconds = (int)(ms / 1000);
+    else
+        return false;
+    return *seconds >= key->min;
+}
+
 static bool parse_size(const struct conf_key *key, const char *value, size_t *out)
 {
     long bytes;

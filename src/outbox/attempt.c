@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/text.h"
+#include "outbox/dispatch.h"
 #include "outbox/review_reasons.h"
 #include "postgres/fault.h"
 
@@ -18,6 +19,11 @@ enum {
     THROTTLE_MAX = 60, /* without Retry-After */
     GONE_BACKOFF = 60,
 };
+
+int outbox_max_attempts(const struct outbox_policy *policy, const struct conf_sink *sink)
+{
+    return sink->max_attempts > 0 ? sink->max_attempts : policy->max_attempts;
+}
 
 static void copy_texts(struct attempt *a, const struct db_rows *rows, int row)
 {

@@ -37,11 +37,6 @@ const struct outbox_policy outbox_policy_default = {
     .poll_ms = QUEUE_POLL_MS,
 };
 
-int outbox_max_attempts(const struct outbox_policy *policy, const struct conf_sink *sink)
-{
-    return sink->max_attempts > 0 ? sink->max_attempts : policy->max_attempts;
-}
-
 struct dispatcher {
     struct active_attempts active;
     bool warned;    /* the log has asked for privileges */
