@@ -372,6 +372,16 @@ static void show_text(const struct conf_key *key, const char *text, struct buf *
     buf_format(out, "%s%s%s", mark, text, mark);
 }
 
+static void show_retention(int seconds, struct buf *out)
+{
+    if (seconds == KEEP_FOREVER)
+        buf_text(out, "forever");
+    else if (seconds * 1000L % DAY_MS == 0)
+        buf_format(out, "%ldd", seconds * 1000L / DAY_MS);
+    else
+        buf_format(out, "%ds", seconds);
+}
+
 void conf_show(const struct conf_key *key, const struct conf_target *t, struct buf *out)
 {
     const void *at = value_address(key, t);
@@ -391,10 +401,7 @@ void conf_show(const struct conf_key *key, const struct conf_target *t, struct b
             buf_format(out, "%d", *(const int *)at);
         break;
     case CONF_RETENTION:
-        if (*(const int *)at == KEEP_FOREVER)
-            buf_text(out, "forever");
-        else
-            retry_window_text(*(const int *)at, out);
+        show_retention(*(const int *)at, out);
         break;
     case CONF_SIZE:
         buf_format(out, "%zu", *(const size_t *)at);
