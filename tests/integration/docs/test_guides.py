@@ -68,7 +68,7 @@ class Links(unittest.TestCase):
     def test_guides_that_shipped_files_name_exist(self):
         files = [file for directory in ("db", "httpd-conf", "include", "src") for file in (ROOT / directory).rglob("*")
                  if file.is_file() and file.suffix not in (".md", ".png", ".pyc") and "presets" not in file.parts and "samples" not in file.parts]
-        named = {found for file in files for found in re.findall(r"(?<![\w-])(?:(?!doc/|guides/)([a-z]+)/)?([a-z-]+\.md)(?:#([\w-]+))?", file.read_text(errors="replace"))}
+        named = {found for file in files for found in re.findall(r"(?<![\w-])(?:(?!doc/|guides/)([a-z]+)/)?((?:[a-z-]+|\d\.\d\.\d)\.md)(?:#([\w-]+))?", file.read_text(errors="replace"))}
         existing = {(directory, page.name, fragment) for page in GUIDES for directory in ("", page.parent.name)
                     for fragment in ("", *guides.anchors(page))}
         self.assertEqual(named - existing, set())
