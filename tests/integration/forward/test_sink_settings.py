@@ -65,7 +65,7 @@ class UrlSection(Settings):
     def test_once_of_an_endpoint_is_the_default_of_its_forwards(self):
         self.configure("%sonce = on\nforward = %s\nforward = named\nforward = plain\n%s%s"
                        % (STRIPE, self.app.url, self.sink("named"), self.sink("plain", "once = off")))
-        self.assertIn("once = on\n", self.cli("config").split("[sink")[0])
+        self.assertIn("once = on\n", self.cli("config").split("\n[sink")[0])
         self.deliver(event("evt_1"))
         self.dispatch()  # the application confirms nothing
         self.assertEqual(self.db.one("SELECT string_agg(sink || ' ' || state, ', ' ORDER BY sink) FROM hookonce_forwards"),
@@ -77,7 +77,7 @@ class UrlSection(Settings):
         secret.write_text(hook.SECRET)
         for forward, keys in ((url, ""), (url, "type = http\nurl = " + url), ("billing", "url = " + url)):
             with self.subTest(forward=forward, keys=keys):
-                self.configure("[sink billing]\n%s\nrate = 600 per minute\nheader = X-Forwarded-Proto: https\n%sforward = %s\n"
+                self.configure("[sink billing]\n%s\norder = all\nrate = 600 per minute\nheader = X-Forwarded-Proto: https\n%sforward = %s\n"
                                % (keys, STRIPE.replace(hook.SECRET, "file:%s" % secret), forward))
                 printed = self.cli("config")
                 self.configure(printed[printed.index("[endpoint"):])
