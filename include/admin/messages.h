@@ -5,12 +5,14 @@
 
 #include "admin/audit.h"
 #include "admin/selection.h"
+#include "admin/states.h"
 #include "admin/view.h"
 #include "conf/conf.h"
 
-#define MESSAGE_STATES "waiting, sending, failing, resting, behind, published, ignored, skipped"
+#define MESSAGE_STATES        "waiting, sending, failing, resting, behind, published, ignored, skipped"
+#define MESSAGE_STATES_UNSENT "waiting sending " STATES_FAILED " behind"
 /* The states that outbox replay takes. Pending and blocked messages will be sent in any case. */
-#define MESSAGE_STATES_RESENT "failing resting published"
+#define MESSAGE_STATES_RESENT STATES_FAILED " published"
 /* For one sink, it also takes what the sink has missed, and so fills a new one. */
 #define MESSAGE_STATES_RESENT_TO_SINK MESSAGE_STATES_RESENT " ignored"
 

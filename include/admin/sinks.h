@@ -20,7 +20,7 @@ struct sink_backlog {
     const char *name;
     int64_t waiting; /* messages that the sink lacks, retrying and dead-lettered ones included */
     int64_t failing;
-    int64_t resting;        /* dead-lettered */
+    int64_t dead;
     int64_t oldest_seconds; /* of the oldest message that is neither dead-lettered nor blocked */
 };
 /* Totals the queue in one pass, and fills in one entry for each configured sink; conf may be NULL.

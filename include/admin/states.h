@@ -4,6 +4,9 @@
 #ifndef HOOKONCE_STATES_H
 #define HOOKONCE_STATES_H
 
+/* The names for retrying and dead-lettered: what a retry takes by default. */
+#define STATES_FAILED "failing resting"
+
 enum { STATES_MAX = 128 };
 
 /* Returns the label of a state, and any other text unchanged. name may be NULL. */

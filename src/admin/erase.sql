@@ -179,7 +179,7 @@ SELECT count(*) FROM blanked
 -- with: erase_rows
 -- Blanks messages that are marked as redacted, and resolves the reviews of unsent ones.
 WITH chosen AS (
-  SELECT id, published_at < 'infinity' AS finished FROM outbox
+  SELECT id, :message_finished AS finished FROM outbox
    WHERE id IN (SELECT id FROM jsonb_to_recordset($keys::jsonb) AS k (id bigint)) AND ($unprocessed OR published_at IS NOT NULL)
      FOR NO KEY UPDATE
 ), blanked AS (

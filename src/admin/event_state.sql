@@ -26,14 +26,6 @@ provider, endpoint, event_id, event_type, received_at, available_at, processed_a
                         array_position(:states_worst_first, unsent[1]) < coalesce(array_position(:states_worst_first, own.state), 9)
                 ) AS forwards (finished, overrides))
 
--- name: forward_delayed
--- This row of hookonce_forwards waits for the end of its delay.
-(state = 'waiting' AND available_at > now() AND isfinite(available_at))
-
--- name: forward_blocked
--- This row of hookonce_forwards waits for an earlier event of its aggregate.
-(state = 'waiting' AND isfinite(available_at) IS NOT TRUE)
-
 -- name: event_hold
 -- Why a forward of the event i is held; null if none is. In WHERE, the filter would invite a scan of all unfinished forwards.
 (SELECT string_agg(DISTINCT why, '; ') FILTER (WHERE finished_at IS NULL)

@@ -3,6 +3,7 @@
  * because a forward failed. */
 #include "admin/backfill.h"
 #include "admin/events.h"
+#include "admin/states.h"
 #include "inbox/event_filter.h"
 #include "inbox/receipt_codes.h"
 #include "outbox/queue_actions.h"
@@ -36,7 +37,7 @@ static struct change_values bind_change(const struct events_change *change, char
 {
     static const char *const states[] = {
         [EVENTS_RETRY] = NULL,         [EVENTS_RETRY_IGNORED] = "ignored",
-        [EVENTS_REPLAY] = "processed", [EVENTS_RETRY_OR_REPLAY] = "failing resting processed",
+        [EVENTS_REPLAY] = "processed", [EVENTS_RETRY_OR_REPLAY] = STATES_FAILED " processed",
         [EVENTS_SKIP] = NULL,
     };
     struct events_filter filter = change->filter;

@@ -7,9 +7,17 @@
 -- The id by which sinks and users know a message.
 coalesce(idempotency_key, 'outbox:' || id)
 
+-- name: message_unrouted
+-- No sink takes the message. This is the condition of the index outbox_nobodys.
+(published_at = 'infinity')
+
+-- name: message_finished
+-- The message was sent to all its sinks, or skipped.
+isfinite(published_at)
+
 -- name: message_redacted
 -- The payload was purged or erased. Rows from before db/migrations/016_sinks.sql show this only by an empty payload.
-coalesce(redacted, isfinite(published_at) AND payload = '{}', false)
+coalesce(redacted, :message_finished AND payload = '{}', false)
 
 -- name: finished_state
 -- The state of a finished message.
@@ -103,7 +111,7 @@ outbox
 -- so that a LIMIT ends the look-ups. maybe_unsent repeats the condition of the index hookonce_outbox_unsent.
 (SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, published_at, skipped_at, delivered_to, o.sink,
         skipped_sinks, source_provider, source_endpoint, source_event_id, :message_key AS key, :message_redacted AS redacted,
-        response_status, response_ms, response,
+        response_status, response_ms, response, due_at,
         published_at IS NOT NULL AND (delivered_to IS NULL OR o.last_error IS NOT NULL OR skipped_at IS NOT NULL) AS maybe_unsent,
         CASE WHEN published_at IS NULL THEN coalesce(q.state, :unqueued_state) ELSE :finished_state END AS state,
         coalesce(q.attempts, o.attempts) AS attempts,

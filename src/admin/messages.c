@@ -12,17 +12,15 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char unsent_states[] = "waiting sending failing resting behind";
-
 static const struct action {
     const char *default_states, *audit_verb;
     const char *eligible; /* SQL: the messages that the action can change */
 } actions[] = {
-    [MESSAGES_RETRY] = {.default_states = "failing resting",
+    [MESSAGES_RETRY] = {.default_states = STATES_FAILED,
                         .audit_verb = "sent again",
                         .eligible =
                             "state <> 'sending' AND NOT redacted AND NOT :message_superseded"},
-    [MESSAGES_SKIP] = {.default_states = unsent_states,
+    [MESSAGES_SKIP] = {.default_states = MESSAGE_STATES_UNSENT,
                        .audit_verb = "skipped",
                        .eligible = "state NOT IN ('published', 'skipped')"},
 };
@@ -112,16 +110,16 @@ static enum status query_init(struct query *query, struct db *db,
                               const struct message_filter *filter, const struct action *action,
                               const char *keys, const struct sql_part *parts)
 {
-    struct message_list_values values =
-        VALUES(message_list, .filters = bind_filter(filter), .older = INT(filter->older),
-               .default_states = TEXT(action != NULL ? action->default_states : unsent_states),
-               .limit = INT(filter->limit), .offset = INT(filter->offset), .keys = TEXT(keys),
-               .sink = TEXT(sink_name(filter, query->sink)), .kinds = TEXT(NULL),
-               .rules = TEXT(queue_rules(filter->conf, query->rules)),
-               .overrules = BOOL(queue_ids_overrule(filter->ids, filter->ids_piped)),
-               .tenant = TEXT(filter->sink != NULL ? tenant_of(filter->sink) : NULL),
-               .is_resend = BOOL(action == &actions[MESSAGES_RETRY] && messages_resends(filter)),
-               .only_forwards = BOOL(filter->only_forwards));
+    struct message_list_values values = VALUES(
+        message_list, .filters = bind_filter(filter), .older = INT(filter->older),
+        .default_states = TEXT(action != NULL ? action->default_states : MESSAGE_STATES_UNSENT),
+        .limit = INT(filter->limit), .offset = INT(filter->offset), .keys = TEXT(keys),
+        .sink = TEXT(sink_name(filter, query->sink)), .kinds = TEXT(NULL),
+        .rules = TEXT(queue_rules(filter->conf, query->rules)),
+        .overrules = BOOL(queue_ids_overrule(filter->ids, filter->ids_piped)),
+        .tenant = TEXT(filter->sink != NULL ? tenant_of(filter->sink) : NULL),
+        .is_resend = BOOL(action == &actions[MESSAGES_RETRY] && messages_resends(filter)),
+        .only_forwards = BOOL(filter->only_forwards));
     enum status status;
 
     if (parts == NULL)

@@ -20,7 +20,7 @@
  AND ($period IS NULL
       OR created_at <@ $period::tstzrange
       OR $is_resend AND created_at < lower($period::tstzrange) AND (published_at IS NULL OR $sink IS NULL OR $sink = ANY (delivered_to))
-             AND (published_at IS NULL OR published_at >= lower($period::tstzrange) AND isfinite(published_at)))
+             AND (published_at IS NULL OR published_at >= lower($period::tstzrange) AND :message_finished))
  AND ($tenant IS NULL OR split_part(source_endpoint, '/', 2) = $tenant)
  AND (NOT $only_forwards OR sink IS NOT NULL)
  AND ($cause IS NULL OR published_at IS NULL AND :message_cause_filter))

@@ -75,7 +75,7 @@ static const char *const kinds_sql[] = {
 
 static const char dispatched_sql[] =
     "SELECT (EXISTS (SELECT FROM webhook_workers WHERE queue = 'messages')\n"
-    "        OR EXISTS (SELECT FROM outbox WHERE delivered_to IS NOT NULL OR published_at = 'infinity'\n"
+    "        OR EXISTS (SELECT FROM outbox WHERE delivered_to IS NOT NULL OR :message_unrouted\n"
     "                                         OR routing IS NOT NULL AND sink IS NULL))::integer";
 
 enum { AGGREGATE_TYPE, EVENT_TYPE };
@@ -123,7 +123,7 @@ static enum status find_taken_kinds(struct db *db, const struct conf *conf, stru
  * buf_release(&sinks->kinds) must follow in any case. */
 static enum status find_sinks(struct db *db, const struct conf *conf, struct sinks *sinks)
 {
-    enum status status = db_count(db, dispatched_sql, NULL, &sinks->dispatched);
+    enum status status = sql_count(db, dispatched_sql, NULL, &sinks->dispatched);
 
     buf_init(&sinks->kinds, INT32_MAX);
     if (status != ST_OK || conf == NULL)

@@ -152,14 +152,14 @@ SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM (TABLE deleted UNION ALL
 -- after they were written, unless $message_seconds is -1, and are expired after both that time and $key_seconds.
 --   $kinds the pairs of aggregate type and event type that the configured sinks take; null if unknown
 --   $dispatched a dispatcher has run
--- A dispatcher marks such a message with 'infinity', but a site without sinks runs no dispatcher. Where one has run,
+-- A dispatcher marks such a message as unrouted, but a site without sinks runs no dispatcher. Where one has run,
 -- a message that is not routed may only be waiting for it. That message is kept until it expires, and if the sinks
 -- are unknown, also until that much time has passed since it was requeued and since a dispatcher was last seen.
 (SELECT id, created_at < expiry AS expired
    FROM outbox, (SELECT now() - make_interval(secs => nullif($message_seconds, -1)), now() - make_interval(secs => greatest($key_seconds, $message_seconds)))
                 AS cutoff (redaction, expiry)
   WHERE sink IS NULL AND created_at < greatest(redaction, expiry)
-    AND (published_at = 'infinity' AND NOT coalesce(redacted, false)
+    AND (:message_unrouted AND NOT coalesce(redacted, false)
          OR published_at IS NULL AND routing IS NULL AND attempts = 0 AND available_at <= now()
             AND num_nonnulls(delivered_to, replay_sinks, skipped_sinks) = 0
             AND (NOT $dispatched OR created_at < expiry

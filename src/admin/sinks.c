@@ -61,7 +61,7 @@ static void sum_up(const struct conf_sink *sink, const struct db_rows *rows,
             continue;
         sum->waiting += db_number(rows, row, UNSENT);
         sum->failing += db_number(rows, row, FAILING);
-        sum->resting += db_number(rows, row, DEAD_LETTERED);
+        sum->dead += db_number(rows, row, DEAD_LETTERED);
         if (db_number(rows, row, OLDEST_SECONDS) > sum->oldest_seconds)
             sum->oldest_seconds = db_number(rows, row, OLDEST_SECONDS);
     }

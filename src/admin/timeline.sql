@@ -18,9 +18,9 @@
 
 -- name: timeline_finished
 -- A column: the time at which the receipt i and all of its forwards had finished; NULL while any of them has not.
-(SELECT greatest(e.processed_at, max(finished_at) FILTER (WHERE isfinite(finished_at)))
-   FROM hookonce_forwards
-  WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)
+(SELECT greatest(e.processed_at, max(published_at) FILTER (WHERE :message_finished AND sink IS NOT NULL))
+   FROM outbox
+  WHERE (source_provider, source_endpoint, source_event_id) = (i.provider, i.endpoint, i.event_id)
  HAVING e.processed_at IS NOT NULL)
 
 -- name: timeline_forwards
@@ -117,14 +117,16 @@ CASE WHEN $for_json OR sink <> split_part(i.endpoint, '/', 1) THEN sink ELSE 'th
          coalesce('attempts ' || nullif(min(attempt) OVER (PARTITION BY message_id, subject, series), attempt) || ' to ',
                   'attempt ') || attempt || ' failed' AS what
     FROM failures ORDER BY message_id, subject, series, attempt DESC
-), last_failed AS (
-  -- When each unsent message last failed, as far as that is known. The review of a dead letter tells it too.
-  SELECT id, greatest(
+), standing AS (
+  -- The time and the step of each message's current state. The review of a dead letter also tells when it last failed.
+  SELECT id, state = 'behind' AS blocked, due_at, CASE WHEN :message_finished THEN published_at ELSE coalesce(failed_at, created_at) END AS at,
+         CASE WHEN :message_finished OR state = 'resting' AND failed_at IS NOT NULL THEN 5 ELSE 7 END AS step
+    FROM messages AS m LEFT JOIN LATERAL (SELECT greatest(
            (SELECT max(at + duration_ms * interval '1 millisecond') FROM attempts WHERE message_id = m.id),
            (SELECT max(created_at) FROM webhook_reviews
              WHERE state = 'resting' AND provider = 'outbox' AND event_id = m.key
-               AND endpoint = ANY (ARRAY(SELECT sink FROM hookonce_queue WHERE message_id = m.id) || ''::text))) AS failed_at
-    FROM messages AS m WHERE published_at IS NULL
+               AND endpoint = ANY (ARRAY(SELECT sink FROM hookonce_queue WHERE message_id = m.id) || ''::text)))
+          WHERE published_at IS NULL) AS unsent (failed_at) ON true
 )
 SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', concat(what, ': ' || error, ' (' || detail || ')'))
                      ELSE json_build_object('at', CASE WHEN step NOT IN (4.1, 7) THEN utc END, 'what', what, 'kind', kind,
@@ -145,8 +147,7 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
         SELECT created_at, 4, NULL, format('message %s written%s', event_type, CASE WHEN redacted THEN ', since redacted' END)
           FROM messages WHERE id NOT IN (SELECT id FROM forwards)
         UNION ALL
-        SELECT coalesce(nullif(published_at, 'infinity'), failed_at, created_at),
-               CASE WHEN isfinite(published_at) OR state = 'resting' AND failed_at IS NOT NULL THEN 5 ELSE 7 END, state,
+        SELECT at, step, state,
                CASE state
                  WHEN 'skipped' THEN format('message %s skipped%s', event_type,
                                             ' after delivery to ' || array_to_string(delivered_to, ', '))
@@ -155,7 +156,7 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
                  WHEN 'ignored' THEN format(CASE WHEN $for_json THEN 'no sink takes %s'
                                                  ELSE 'message %s has no destination' END, event_type)
                  ELSE format('%s is not sent yet%s', event_type, ': ' || last_error) END
-          FROM messages LEFT JOIN last_failed USING (id) WHERE id NOT IN (SELECT id FROM forwards)
+          FROM messages JOIN standing USING (id) WHERE id NOT IN (SELECT id FROM forwards)
         UNION ALL
         SELECT created_at, 4, NULL, format('forward to %s queued', receiver) FROM forwards
         UNION ALL
@@ -180,19 +181,18 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
                 WHERE (provider, endpoint, event_id, reason) = ('outbox', f.sink, m.key, 'applied_with_error')
                   AND coalesce(resolved_at, 'infinity') = 'infinity' OFFSET 0) AS r
         UNION ALL
-        SELECT coalesce(nullif(finished_at, 'infinity'), failed_at, created_at),
-               CASE WHEN isfinite(finished_at) OR state = 'resting' AND failed_at IS NOT NULL THEN 5 ELSE 7 END, state,
+        SELECT at, step, state,
                concat(CASE WHEN state = 'processed' AND NOT $for_json THEN 'delivered to ' ELSE 'forward to ' END, receiver,
                       CASE state WHEN 'processed' THEN CASE WHEN $for_json THEN ' delivered' END WHEN 'ignored' THEN ' skipped'
                                  WHEN 'working' THEN ' is being sent' WHEN 'resting' THEN ' is dead-lettered'
                                  WHEN 'failing' THEN CASE WHEN $for_json THEN ' is failing' ELSE ' is retrying' END
-                                 ELSE CASE WHEN :forward_blocked THEN ' is blocked by an earlier event'
+                                 ELSE CASE WHEN blocked THEN ' is blocked by an earlier event'
                                            WHEN $for_json THEN ' is waiting'
-                                           WHEN :forward_delayed THEN ' is delayed' ELSE ' is pending' END END,
+                                           WHEN due_at > now() THEN ' is delayed' ELSE ' is pending' END END,
                       ', attempt ' || nullif(attempts, 0),
                       CASE WHEN $for_json OR NOT EXISTS (SELECT FROM attempts WHERE message_id = id AND error = last_error)
                            THEN ': ' || nullif(last_error, 'skipped') END)
-          FROM forwards LEFT JOIN last_failed USING (id)
+          FROM forwards JOIN standing USING (id)
         UNION ALL
         SELECT i.last_delivery_at, 6, 'duplicate',
                format(CASE WHEN $for_json THEN 'delivered again, %s times by now'

@@ -141,7 +141,7 @@ static enum status run_action(struct command *c, enum message_action action)
         (c->count > 0 || (filter.sink != NULL && c->period != NULL)) && filter.states == NULL)
         filter.states = filter.sink != NULL ? MESSAGE_STATES_RESENT_TO_SINK : MESSAGE_STATES_RESENT;
     if (action == MESSAGES_SKIP && filter.ids != NULL && filter.states == NULL)
-        filter.states = "waiting sending failing resting behind ignored";
+        filter.states = MESSAGE_STATES_UNSENT " ignored";
     if (status == ST_OK)
         status = messages_select(c->db, action, &filter, &selection);
     if (status == ST_OK)

@@ -76,7 +76,7 @@ static void print_backlog(const char *name, const struct sink_backlog *backlog)
     printf("  %-10s%8" PRId64 "   unsent, oldest pending %s, %" PRId64 " retrying, %" PRId64
            " dead-lettered\n",
            name, backlog->waiting, text_age(backlog->oldest_seconds, age), backlog->failing,
-           backlog->resting);
+           backlog->dead);
 }
 
 static void print_outbox(const struct health *health)

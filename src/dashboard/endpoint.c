@@ -19,7 +19,7 @@ static void add_backlog(struct buf *out, const struct sink_backlog *backlog, boo
         return;
     buf_format(out, "<small>%s unsent%s: %s retrying, %s dead-lettered",
                html_grouped(backlog->waiting, unsent), of_tenants ? " for all tenants" : "",
-               html_grouped(backlog->failing, retrying), html_grouped(backlog->resting, dead));
+               html_grouped(backlog->failing, retrying), html_grouped(backlog->dead, dead));
     if (backlog->oldest_seconds > 0)
         buf_format(out, " · oldest pending %s", text_age(backlog->oldest_seconds, age));
     buf_text(out, "</small>");

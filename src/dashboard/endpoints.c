@@ -262,7 +262,7 @@ void sink_badge(struct buf *out, const struct sink_backlog *sink, enum sink_stat
 {
     if (state != SINK_ACTIVE)
         ui_badge(out, state == SINK_GONE ? TONE_BAD : TONE_WARN, sink_state_name(state));
-    else if (sink->failing + sink->resting > 0)
+    else if (sink->failing + sink->dead > 0)
         ui_badge(out, TONE_BAD, "Failing");
     else
         ui_badge(out, sink->waiting > 0 ? TONE_INFO : TONE_GOOD, sink_state_name(state));

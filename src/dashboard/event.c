@@ -112,7 +112,7 @@ static bool is_redacted(const struct shown *e)
 
 static bool has_outlook(const struct shown *e)
 {
-    return has_state(e, "failing resting paused") || (has_state(e, "ignored") && !is_redacted(e));
+    return has_state(e, STATES_FAILED " paused") || (has_state(e, "ignored") && !is_redacted(e));
 }
 
 static void begin_form(struct page *p, const struct shown *e)

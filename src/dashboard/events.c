@@ -96,7 +96,7 @@ static void add_filter(struct page *p)
     ui_card_end(&p->html);
 }
 
-#define SKIPPABLE "failing resting paused"
+#define SKIPPABLE STATES_FAILED " paused"
 
 static bool lists_ignored(const struct events_filter *filter)
 {
@@ -107,7 +107,7 @@ static bool lists_ignored(const struct events_filter *filter)
 static void add_form(struct page *p, const struct events_filter *filter, const struct db_rows *rows)
 {
     const bool ignored = lists_ignored(filter);
-    const bool failed = table_has_state(&events_cursor_view, rows, "failing resting");
+    const bool failed = table_has_state(&events_cursor_view, rows, STATES_FAILED);
     char since[EVENTS_TIME_MAX], until[EVENTS_TIME_MAX];
 
     page_form(p, "all");

@@ -84,7 +84,7 @@ static void add_sink(struct page *p, const struct conf_sink *configured,
     sink_badge(out, sink, hold.state);
     ui_count_cell(out, "unsent", sink->waiting, false);
     ui_count_cell(out, "retrying", sink->failing, true);
-    ui_count_cell(out, "dead-lettered", sink->resting, true);
+    ui_count_cell(out, "dead-lettered", sink->dead, true);
     html_cell(out, "oldest", "n");
     if (sink->waiting > 0)
         buf_text(out, text_age(sink->oldest_seconds, age));
@@ -166,26 +166,24 @@ static const struct view *view_of(const struct page *p)
     return conf_only_forwards(p->conf) ? &messages_forwards_page_view : &messages_page_view;
 }
 
-#define UNSENT "waiting sending failing resting behind"
-
 /* Delivered messages get no form: each is replayed from its event's page, and many at once only
  * after a restore. */
 static void add_form(struct page *p, const struct db_rows *rows)
 {
     page_form(p, "all");
-    table_checklist(p, page_terms(p)->messages, view_of(p), rows, "id", UNSENT);
+    table_checklist(p, page_terms(p)->messages, view_of(p), rows, "id", MESSAGE_STATES_UNSENT);
     page_hidden(p, "type", page_value(p, "type"));
     page_hidden(p, "state", page_value(p, "state"));
     page_hidden(p, "cause", page_value(p, "cause"));
     page_hidden(p, "sink", page_value(p, "sink"));
     buf_text(&p->html, "<div class=\"bar\">\n");
-    if (table_has_state(view_of(p), rows, "failing resting"))
+    if (table_has_state(view_of(p), rows, STATES_FAILED))
         page_button(p, "send", "Retry selected", true);
-    if (table_has_state(view_of(p), rows, "failing resting skipped ignored"))
+    if (table_has_state(view_of(p), rows, STATES_FAILED " skipped ignored"))
         page_button(p, "send-all",
                     page_value(p, "state") != NULL ? "Retry all in this state" : "Retry all failed",
                     true);
-    if (table_has_state(view_of(p), rows, UNSENT))
+    if (table_has_state(view_of(p), rows, MESSAGE_STATES_UNSENT))
         page_noted_button(p, "drop", "Skip", "What you skip is not sent.", "Skip selected");
     buf_text(&p->html, "</div></form>\n");
 }
@@ -219,7 +217,7 @@ static void add_messages(struct page *p, const struct db_rows *rows)
     ui_card(&p->html, page_terms(p)->messages);
     table_tabs(p, "state", tabs, count);
     add_filters(p);
-    if (p->changes && table_has_state(view_of(p), rows, UNSENT " skipped ignored"))
+    if (p->changes && table_has_state(view_of(p), rows, MESSAGE_STATES_UNSENT " skipped ignored"))
         add_form(p, rows);
     else
         table_list(p, page_terms(p)->messages, view_of(p), rows);

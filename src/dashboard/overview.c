@@ -140,8 +140,8 @@ static void add_outbox_stat(struct buf *out, const struct health *health)
     char note[HTML_PHRASE_MAX];
 
     if (health->sink_count > 0 && !conf_only_forwards(health->conf))
-        ui_stat_count(out, "Waiting in the outbox", messages.waiting - messages.resting,
-                      html_phrase("and # dead-lettered", messages.resting, NULL, note));
+        ui_stat_count(out, "Waiting in the outbox", messages.waiting - messages.dead,
+                      html_phrase("and # dead-lettered", messages.dead, NULL, note));
 }
 
 static enum status add_traffic(struct page *p, const struct health *health)

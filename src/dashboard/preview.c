@@ -120,7 +120,7 @@ static enum status show_preview(struct page *p, const struct action *action, con
 /* Previews the newest event that failed for a cause. */
 static enum status preview_cause(struct page *p, const struct action *action, const char *cause)
 {
-    const struct events_filter filter = {.state = "failing resting", .cause = cause};
+    const struct events_filter filter = {.state = STATES_FAILED, .cause = cause};
     struct events_scan scan = {.view = &events_view, .limit = 1};
     struct db_rows *rows;
     enum status status = events_list(p->db, &filter, &scan, &rows);

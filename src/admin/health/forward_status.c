@@ -95,13 +95,12 @@ bool forward_status_at(const struct health *h, const struct conf_endpoint *endpo
 
 struct sink_backlog health_other_messages(const struct health *h)
 {
-    struct sink_backlog rest = {.waiting = h->queues.outbox_waiting,
-                                .resting = h->queues.outbox_dead};
+    struct sink_backlog rest = {.waiting = h->queues.outbox_waiting, .dead = h->queues.outbox_dead};
 
     for (int i = 0; i < h->sink_count; i++) {
         if (h->conf->sinks[i].forwarded != NULL) {
             rest.waiting -= h->sinks[i].waiting;
-            rest.resting -= h->sinks[i].resting;
+            rest.dead -= h->sinks[i].dead;
         }
     }
     return rest;

@@ -1,7 +1,5 @@
 -- The figures of a site. health.c runs these statements in one snapshot, and the monitoring role
 -- must be able to run all but health_api_versions.
---
--- A message with published_at = 'infinity' matches no sink.
 
 -- import: admin/backlog.sql
 
@@ -59,8 +57,8 @@ SELECT inbox.*, hour.*,
        -- condition on delivered_to selects the index that has them by id.
        (SELECT count(*), CASE WHEN count(*) > 0 THEN (
                  SELECT extract(epoch FROM now() - least(created_at, now()))::bigint FROM outbox
-                  WHERE published_at = 'infinity' AND delivered_to IS NULL ORDER BY id LIMIT 1) END AS seconds
-          FROM outbox WHERE published_at = 'infinity') AS unrouted,
+                  WHERE :message_unrouted AND delivered_to IS NULL ORDER BY id LIMIT 1) END AS seconds
+          FROM outbox WHERE :message_unrouted) AS unrouted,
 
        (SELECT running,
                coalesce(CASE WHEN running > 0 THEN extract(epoch FROM now() - least(seen_at, now())) END, -1)::bigint AS poll_seconds
@@ -74,8 +72,8 @@ SELECT *
   FROM (SELECT sum(count) FILTER (WHERE state = 'resting') AS dead,
                extract(epoch FROM now() - min(least(since, now())) FILTER (WHERE sendable))::bigint AS seconds
           FROM :backlog_messages AS m WHERE NOT test OR :backlog_blocks_real) AS unsent,
-       (SELECT (SELECT count(*) FROM outbox WHERE published_at = 'infinity') - count(*) FILTER (WHERE test)
-          FROM (SELECT test FROM outbox WHERE published_at = 'infinity' ORDER BY aggregate_type, event_type LIMIT 1000) AS first) AS unrouted
+       (SELECT (SELECT count(*) FROM outbox WHERE :message_unrouted) - count(*) FILTER (WHERE test)
+          FROM (SELECT test FROM outbox WHERE :message_unrouted ORDER BY aggregate_type, event_type LIMIT 1000) AS first) AS unrouted
 
 -- name: health_api_versions
 -- Counts the events whose API version is not the most common one of their endpoint, among the newest

@@ -74,7 +74,7 @@ static void add_sinks(struct jsonbuild list, const struct health *h)
         jsonbuild_text(item, "name", s->name);
         jsonbuild_number(item, "waiting", s->waiting);
         jsonbuild_number(item, "failing", s->failing);
-        jsonbuild_number(item, "resting", s->resting);
+        jsonbuild_number(item, "resting", s->dead);
         jsonbuild_number(item, "oldest_seconds", s->oldest_seconds);
     }
 }

@@ -240,8 +240,8 @@ static void add_sinks(struct buf *out, const struct sink_backlog *sinks, int cou
                    "%s{sink=\"%s\",state=\"failing\"} %" PRId64
                    "\n%s{sink=\"%s\",state=\"resting\"} %" PRId64
                    "\n%s{sink=\"%s\",state=\"waiting\"} %" PRId64 "\n",
-                   name, s->name, s->failing, name, s->name, s->resting, name, s->name,
-                   s->waiting - s->failing - s->resting);
+                   name, s->name, s->failing, name, s->name, s->dead, name, s->name,
+                   s->waiting - s->failing - s->dead);
     }
     add_head(out, age, "gauge", "Age of the oldest message not yet delivered to a sink.");
     for (int i = 0; i < count; i++)

@@ -321,7 +321,7 @@ static bool has_own_cause(const struct health *h, const struct finding *late)
 static bool waits_for_turns(const struct conf_sink *sink, struct sink_backlog backlog)
 {
     return conf_sink_takes_turns(sink) && sink->rate.count == 0 &&
-           backlog.waiting > backlog.resting + backlog.failing;
+           backlog.waiting > backlog.dead + backlog.failing;
 }
 
 /* sink: one that takes forwards; NULL for all other messages. slowest: the index of the sink of the
@@ -335,7 +335,7 @@ static void evaluate_delay(struct health *h, const char *sink, int slowest,
         backlog.oldest_seconds < q->unsent_seconds ? backlog.oldest_seconds : q->unsent_seconds;
     struct finding late = {.code = FINDING_MESSAGES_OVERDUE,
                            .subject = "outbox",
-                           .count = backlog.waiting - backlog.resting,
+                           .count = backlog.waiting - backlog.dead,
                            .severity = severity_of_backlog(h, seconds),
                            .since = h->now - seconds};
 

@@ -69,7 +69,7 @@ SELECT 'outbox', 0, 0, 0, coalesce(string_agg(format('%s of %s', left(event_type
   FROM (SELECT kind.* FROM (
           -- include: routing_unrouted
         ) AS kind
-         WHERE (SELECT true FROM outbox WHERE published_at = 'infinity' AND NOT test
+         WHERE (SELECT true FROM outbox WHERE :message_unrouted AND NOT test
                                           AND (aggregate_type, event_type) = (kind.aggregate_type, kind.event_type) LIMIT 1)
          LIMIT 5) AS types
 
