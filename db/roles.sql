@@ -20,7 +20,7 @@ BEGIN
         RAISE 'hookonce''s tables are missing in database %: run hookonce migrate first', current_database()
         USING HINT = 'If the tables are in a schema of their own, add -v schema=NAME.';
     END IF;
-    IF (SELECT max(version) FROM hookonce_versions) < 46 THEN
+    IF (SELECT max(version) FROM hookonce_versions) < 47 THEN
         RAISE 'hookonce''s tables are outdated in database %: run hookonce migrate first', current_database();
     END IF;
 END $$;
@@ -102,6 +102,7 @@ GRANT EXECUTE ON FUNCTION hookonce_queue_settle(bigint[], boolean, bigint[]) TO 
 GRANT EXECUTE ON FUNCTION hookonce_queue_supersede(bigint[], timestamptz) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_inherit(bigint[]) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_finish(bigint[], text, text, jsonb) TO :"role";
+GRANT EXECUTE ON FUNCTION hookonce_queue_review(bigint, text, text, text, integer) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_superseded(bigint, text, boolean) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_forward_time TO :"role";
 GRANT SELECT, INSERT, DELETE ON TABLE hookonce_attempts TO :"role";

@@ -583,8 +583,8 @@ CREATE TABLE webhook_handlers (
         length(event_type)))
 );
 
--- Rejects a function that cannot be a handler, and records its signature and OID.
-CREATE FUNCTION webhook_handlers_check() RETURNS trigger LANGUAGE plpgsql AS $$
+-- Rejects a function that cannot be a handler, and records its signature, always in the same spelling, and its OID.
+CREATE FUNCTION webhook_handlers_check() RETURNS trigger LANGUAGE plpgsql SET quote_all_identifiers = off AS $$
 DECLARE
     bound regprocedure;
     path  text := current_setting('search_path');
@@ -673,7 +673,7 @@ DECLARE
     ours   text := current_setting('search_path');
     theirs text := nullif(current_setting('hookonce.path', true), '');
     bound  regprocedure := to_regprocedure(handler);
-    single boolean := handler LIKE '%(jsonb)' OR handler LIKE '%("jsonb")'; -- one argument; quote_all_identifiers adds the quotes
+    single boolean := handler LIKE '%(jsonb)'; -- one argument
     unary  boolean := bound IS NOT NULL AND single; -- needs neither a query nor the receipt
     tenant text := nullif(split_part(receipt ->> 'endpoint', '/', 2), '');
 BEGIN
@@ -1421,34 +1421,18 @@ BEGIN
     END IF;
 END $$;
 
--- For 1.3.0, like the next function: lets its dispatcher record the attempts that were running during the migration.
-CREATE FUNCTION hookonce_queue_summarize(ids bigint[], delivered jsonb DEFAULT NULL, routed bigint DEFAULT NULL)
+-- Opens a review of a delivery, or opens it again.
+CREATE FUNCTION hookonce_queue_review(message bigint, target text, why text, error text, attempts integer)
 RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    advice text := CASE why WHEN 'applied_with_error' THEN 'also marked as applied; replay it if the effect is missing' END;
 BEGIN
-    -- That dispatcher lists its confirmed forwards in a setting, as ",ID,ID,".
-    PERFORM hookonce_queue_finish(ARRAY[id], sink, 'delivered', jsonb_build_object(id, jsonb_build_object('echoed', echoed)))
-       FROM unnest(ids) AS id, unnest((delivered ->> id::text)::text[]) AS sink,
-            LATERAL (SELECT strpos(current_setting('hookonce.confirmed', true), ',' || id || ',') > 0) AS listed (echoed);
+    INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
+    VALUES ('outbox', target, (SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = $1), why,
+            jsonb_strip_nulls(jsonb_build_object('error', error, 'advice', advice, 'attempts', attempts, 'message', message)))
+        ON CONFLICT (provider, endpoint, event_id, reason)
+        DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL;
 END $$;
-
--- For 1.3.0.
-CREATE FUNCTION hookonce_queue_advance(order_keys bigint[], after_ids bigint[]) RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-    INSERT INTO hookonce_unsettled SELECT key FROM unnest(order_keys) AS key WHERE key IS NOT NULL;
-END $$;
-
--- For 1.3.0: sets the state of a delivery whose failure its dispatcher records.
-CREATE FUNCTION hookonce_queue_released() RETURNS trigger LANGUAGE plpgsql AS $$
-BEGIN
-    NEW.state := CASE WHEN NOT isfinite(NEW.available_at) THEN 'dead' WHEN NEW.attempts = 0 THEN 'pending' ELSE 'retrying' END;
-    NEW.available_at := CASE NEW.state WHEN 'dead' THEN now() ELSE NEW.available_at END;
-    PERFORM hookonce_queue_advance(ARRAY[NEW.order_key], NULL);
-    RETURN NEW;
-END $$;
-
--- For 1.3.0.
-CREATE TRIGGER hookonce_queue_released BEFORE UPDATE OF failed_attempt ON hookonce_queue FOR EACH ROW
-    WHEN (NEW.state = 'sending' AND NEW.lease_token IS NULL) EXECUTE FUNCTION hookonce_queue_released();
 
 -- The failed attempts to deliver a message: for each sink, the first one and the latest nine. Also the successful
 -- attempts that a replay has overwritten in outbox.
@@ -1933,12 +1917,6 @@ BEGIN
       INTO delivery FROM hookonce_queue WHERE message_id = forward;
     resend := resend OR delivery.resent;
     place := coalesce(place, delivery.latest);
-    -- For 1.3.0, which stored no rule: its forwards come under that of the next one that has a rule.
-    IF place IS NULL AND own.order_place IS NULL AND NOT resend THEN
-        place := (SELECT time_place FROM (SELECT * FROM hookonce_arrivals WHERE order_key = own.order_key AND arrived_at >= own.arrived_at
-                                           ORDER BY arrived_at, message_id LIMIT 20) AS next
-                   WHERE coalesce(order_place, time_place) IS NOT NULL ORDER BY arrived_at, message_id LIMIT 1);
-    END IF;
     IF place IS NULL THEN
         RETURN false;
     END IF;
@@ -1997,13 +1975,9 @@ BEGIN
          GROUP BY 1, 2
     LOOP
         -- A forward with a mark ends as it would at its next claim: delivered, with a review if the application reported an error.
-        INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
-        SELECT 'outbox', sink, (SELECT idempotency_key FROM outbox WHERE id = message_id), 'applied_with_error',
-               jsonb_build_object('error', last_error, 'advice', 'also marked as applied; replay it if the effect is missing',
-                                  'attempts', attempts, 'message', message_id)
-          FROM hookonce_queue WHERE ending.applied AND message_id = ANY (ending.ids) AND (failed_attempt = attempts OR failed_attempt > 0 AND attempts = 0)
-            ON CONFLICT (provider, endpoint, event_id, reason)
-            DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL;
+        PERFORM hookonce_queue_review(message_id, sink, 'applied_with_error', last_error, attempts)
+           FROM hookonce_queue
+          WHERE ending.applied AND message_id = ANY (ending.ids) AND failed_attempt IS NOT NULL AND attempts IN (0, failed_attempt);
         PERFORM hookonce_queue_finish(ending.ids, ending.sink, CASE WHEN ending.applied THEN 'delivered' ELSE 'superseded' END);
         UPDATE webhook_reviews SET resolved_at = now(), note = 'superseded by a newer event'
          WHERE provider = 'outbox' AND endpoint IN ('', ending.sink) AND resolved_at IS NULL AND reason <> 'applied_with_error'

@@ -62,6 +62,8 @@ const struct privilege privileges[] = {
     {"FUNCTION", "hookonce_queue_inherit(bigint[])", "EXECUTE", ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_queue_finish(bigint[], text, text, jsonb)", "EXECUTE", ROLE_OPERATOR,
      NULL},
+    {"FUNCTION", "hookonce_queue_review(bigint, text, text, text, integer)", "EXECUTE",
+     ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_superseded(bigint, text, boolean)", "EXECUTE", ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_forward_time", "EXECUTE", ROLE_OPERATOR, NULL},
 

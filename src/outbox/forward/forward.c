@@ -21,7 +21,7 @@ static bool needs_facts(const struct attempt *a, enum attempt_state state)
 static enum status read_forwards(struct db *db, const struct attempt *list,
                                  enum attempt_state state, struct db_rows **rows)
 {
-    bool lists = false, latest = false;
+    bool lists = false;
     enum status status;
     struct buf ids;
 
@@ -33,14 +33,13 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
             continue;
         buf_format(&ids, "%s%" PRId64, ids.len == 0 ? "" : ",", a->row);
         lists |= e != NULL && e->wrong == NULL && e->policy.scheme->each != NULL;
-        latest |= a->sink->latest;
     }
     status = buf_status(&ids, ST_INTERNAL);
     if (status == ST_OK && ids.len > 0)
         status = sink_queue_read(db,
                                  SQL(forward_messages, .ids = TEXT(ids.data),
                                      .with_receipts = BOOL(state == ATTEMPT_CLAIMED),
-                                     .any_lists = BOOL(lists), .any_latest = BOOL(latest)),
+                                     .any_lists = BOOL(lists)),
                                  rows);
     buf_release(&ids);
     return status;

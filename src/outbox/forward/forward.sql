@@ -10,7 +10,6 @@ encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, coalesce(o.replay, o.
 -- Returns a row for each forward in $ids, a comma-separated list of message ids, in that order: the receipt, its
 -- endpoint, the forward's Hookonce-Key, and the members of struct forward_facts.
 -- $with_receipts: the forwards are about to be sent. $any_lists: some of the endpoints split lists.
--- $any_latest: some of the sinks have latest, under which a forward of 1.3.0 may come.
 SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
        CASE WHEN w.purged_digest IS NULL AND (w.raw_body IS NULL OR $any_lists) THEN w.payload END,
        o.source_endpoint,
@@ -18,7 +17,7 @@ SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
          -- include: forward_key
        END,
        (SELECT true FROM hookonce_applied WHERE message = o.id),
-       CASE WHEN ordered AND ($any_latest OR (SELECT latest IS NOT NULL FROM hookonce_queue WHERE message_id = o.id LIMIT 1))
+       CASE WHEN ordered AND (SELECT latest IS NOT NULL FROM hookonce_queue WHERE message_id = o.id LIMIT 1)
             THEN hookonce_superseded(id, NULL, attempted => NOT $with_receipts) END
   FROM unnest(string_to_array($ids, ',')::bigint[]) WITH ORDINALITY AS given (message, n)
   LEFT JOIN LATERAL (SELECT * FROM outbox WHERE id = given.message OFFSET 0) AS o ON true

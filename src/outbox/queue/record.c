@@ -86,7 +86,6 @@ static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_a
     } else if (a->verdict == VERDICT_CONTRADICTORY) {
         add_delivered(out, a);
         jsonbuild_text(out, "reason", REVIEW_CONTRADICTION);
-        jsonbuild_text(out, "advice", "also marked as applied; replay it if the effect is missing");
     } else {
         add_unfinished(out, a, reason != NULL ? "dead" : "failed", attempt_backoff(a));
         jsonbuild_text(out, "reason", reason);

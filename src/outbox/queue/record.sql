@@ -25,7 +25,7 @@ WITH given AS (
     -- The error only says why the message was not sent again, so the last error stays in front of it.
     adds_to_error boolean,
     -- For hookonce_attempts, and for the review to open.
-    started_ms_ago bigint, duration_ms integer, status integer, url text, reason text, advice text)
+    started_ms_ago bigint, duration_ms integer, status integer, url text, reason text)
 ), ours AS (
   SELECT * FROM given, LATERAL (
     SELECT sink, attempts, order_key, latest FROM hookonce_queue
@@ -97,18 +97,10 @@ SELECT
                          WHERE message_id = id AND sink = failure.sink AND lease_token <> token AND delivered_at IS NULL
                          ORDER BY at OFFSET 1) AS after_the_first
        ORDER BY at DESC OFFSET 8) AS old))
-), reviewed AS (
-  INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
-  SELECT 'outbox', sink, (SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = ours.id), reason,
-         jsonb_strip_nulls(jsonb_build_object('error', error, 'advice', advice, 'attempts', attempts, 'message', id))
-    FROM ours WHERE reason IS NOT NULL
-  ON CONFLICT (provider, endpoint, event_id, reason)
-    DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
-  RETURNING 1
 )
 SELECT
   -- include: record_tokens
-  , NULL, (SELECT count(*) FROM reviewed),
+  , NULL, (SELECT count(hookonce_queue_review(id, sink, reason, error, attempts)) FROM ours WHERE reason IS NOT NULL),
   -- While an attempt ran, an earlier event may have been stored, or a newer one that supersedes it.
   (SELECT hookonce_queue_settle(array_agg(key), with_latest => true) FROM (
      -- include: record_finished
@@ -126,8 +118,4 @@ WITH rejected AS (
 INSERT INTO hookonce_unsettled SELECT order_key FROM rejected WHERE order_key IS NOT NULL
 
 -- name: sink_queue_reject_review
-INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
-SELECT 'outbox', $sink, coalesce(idempotency_key, 'outbox:' || id), $reason, jsonb_build_object('error', $error, 'message', id)
-  FROM outbox WHERE id = $message
-    ON CONFLICT (provider, endpoint, event_id, reason)
-    DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
+SELECT hookonce_queue_review(id, $sink, $reason, $error, NULL) FROM outbox WHERE id = $message

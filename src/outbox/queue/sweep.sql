@@ -24,12 +24,5 @@ WITH exhausted AS MATERIALIZED (
   SELECT order_key FROM hookonce_queue AS q
    WHERE attempts > 0 AND state = 'sending' AND available_at <= now() AND
      -- include: sink_queue_overtaken
-), reviewed AS (
-  INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
-  SELECT 'outbox', sink, (SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = message_id),
-         'message_undelivered', jsonb_build_object('error', last_error, 'attempts', attempts, 'message', message_id)
-    FROM dead
-  ON CONFLICT (provider, endpoint, event_id, reason)
-    DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
 )
-SELECT count(*) FROM dead
+SELECT count(hookonce_queue_review(message_id, sink, 'message_undelivered', last_error, attempts)) FROM dead

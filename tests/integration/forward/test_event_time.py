@@ -8,6 +8,7 @@ import time
 import guides
 import hook
 import presets
+import releases
 import simulated_time
 from forward_case import STRIPE, Forward, event
 from receiver import Receiver
@@ -155,13 +156,17 @@ class Rule(Case):
         self.assertEqual([name for name in self.sent() if name[0] == "a"], ["a3", "a4"])
 
     def test_forwards_whose_rule_was_not_stored(self):
-        """1.3.0 has noted no rule for these. They come under that of a new event of their object."""
+        """1.3.0 has noted no rule for these. Migration 047 gives them that of the next event of their object."""
+        self.db = releases.database(self, 46)
         for name, seconds_ago in ("a1", 20), ("b0", 30), ("c0", 30), ("c1", 20):
             self.store(name, NOW - seconds_ago, latest=False)
         self.db.sql("UPDATE hookonce_arrivals SET order_place = NULL")
         self.store("a0", NOW - 30, time="body:created")
         self.store("b1", NOW - 20, time="body:created")
-        self.assertEqual(self.unsent(), ["a1", "c0", "c1", "b1"])
+        self.store("d0", NOW - 30, latest=False)  # its rule is known: off
+        self.store("d1", NOW - 20, time="body:created")
+        self.assertIn("upgraded from version 46", self.cli("migrate", "--database", self.db.url))
+        self.assertEqual(self.unsent(), ["a1", "c0", "c1", "b1", "d0", "d1"])
 
     def test_event_that_was_superseded_by_arrival_supersedes_nothing(self):
         """The route would otherwise get none of them."""

@@ -9,6 +9,7 @@ import guides
 import hook
 import mollie
 import npm
+import releases
 import servers
 from dashboard_case import PROGRAM
 from forward_case import Forward, event
@@ -200,6 +201,15 @@ class Isolation(Tenants):
                     "RESET quote_all_identifiers")
         self.take("a", event("evt_1"), "parked")
         self.assertEqual(self.db.count("seen"), 0)
+
+    def test_migrate_unquotes_a_binding_even_if_its_function_is_missing(self):
+        db = releases.database(self, 46)
+        db.sql("CREATE FUNCTION f(jsonb) RETURNS void LANGUAGE sql AS ''; CREATE FUNCTION g(jsonb, jsonb) RETURNS void LANGUAGE sql AS '';"
+               "SET quote_all_identifiers = on;"
+               "INSERT INTO webhook_handlers VALUES ('stripe', 'a', 'f(jsonb)'), ('stripe', 'b', 'g(jsonb, jsonb)');"
+               "RESET quote_all_identifiers; DROP FUNCTION f")
+        self.cli("migrate", "--database", db.url)
+        self.assertEqual(db.sql("SELECT handler FROM webhook_handlers ORDER BY event_type"), [('"public"."f"(jsonb)',), ('"public"."g"(jsonb,jsonb)',)])
 
     def test_batches_keep_each_event_with_its_tenant(self):
         self.configure(SECTION + "forward = app\n" + self.sink("app"))

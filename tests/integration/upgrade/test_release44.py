@@ -126,7 +126,8 @@ class Queue(Forward):
         """Every message keeps its id and its key, and every delivery its attempts."""
         kept = ("SELECT id, idempotency_key, published_at, delivered_to, confirmed_at, q.sink, q.attempts, q.first_sent_at"
                 "  FROM outbox LEFT JOIN hookonce_queue AS q ON message_id = id ORDER BY id, q.sink",
-                "SELECT * FROM hookonce_attempts ORDER BY 1, 2", "SELECT * FROM hookonce_applied ORDER BY 1")
+                "SELECT message_id, lease_token, at, attempt, duration_ms, status, sink, destination, error FROM hookonce_attempts ORDER BY 1, 2",
+                "SELECT * FROM hookonce_applied ORDER BY 1")
         before = [self.db.sql(query) for query in kept]
         self.assertIn("upgraded from version 44", self.cli("migrate", role=None))
         self.assertEqual([self.db.sql(query) for query in kept], before)
@@ -310,53 +311,21 @@ class Queue(Forward):
 
     # The release's programs after migrate
 
-    def finish_during_migrate(self, *names):
-        """The release's dispatcher has begun these attempts before migrate, and ends them afterwards."""
-        dispatcher = self.start_old_dispatcher(*names)
+    def test_attempts_that_run_during_migrate_are_not_lost(self):
+        """The release's dispatcher cannot record their results, so they are repeated in order, and with the same key."""
+        self.forward(ORDER)
+        self.responses = {"b1": 500}
+        self.arrive("a1", "a2", "b1", "b2")
+        dispatcher = self.start_old_dispatcher("a1", "b1")
         self.migrate()
         self.respond.set()
-        hook.wait_for(lambda: self.log.read_text().count(" attempt=1") >= len(names), 60, "the results")
         dispatcher.terminate()
         dispatcher.wait(hook.PATIENCE)
-        self.assertEqual(self.db.count("hookonce_queue", "lease_token IS NOT NULL"), 0, self.log.read_text())
-
-    def test_running_attempts_that_succeed(self):
-        self.configure(STRIPE + "forward = app\n" + self.sink("app", *LATEST) + self.sink("crm", SIGNED))
-        self.app.answer = lambda request: confirm(request) if request.path == "/app" else 200
-        self.arrive("a1")
-        self.write_messages("m1", "m2")
-        self.finish_during_migrate("a1", "m1")
-        self.assertEqual(self.db.sql("SELECT delivered_to, attempts FROM outbox WHERE published_at IS NOT NULL ORDER BY id"), [("{app}", "1"), ("{crm}", "1")])
-        self.assertEqual(self.db.sql("SELECT applied_at = finished_at FROM hookonce_forwards"), [("t",)])
-        self.arrive("a2")
-        age(self.db, HOUR)
-        self.assertCountEqual(self.sent(), ["a2", "m2"])
-
-    def test_running_attempt_that_fails(self):
-        self.forward(ORDER)
-        self.responses = {"a1": 500}
-        self.arrive("a1", "a2")
-        self.finish_during_migrate("a1")
-        self.assertEqual(self.db.sql("SELECT attempt, status FROM hookonce_attempts"), [("1", "500")])
         self.responses = {}
         age(self.db, HOUR)
-        self.assertEqual(self.sent(), ["a1", "a2"])
-        self.assertEqual(self.db.sql("SELECT attempt, status FROM hookonce_attempts"), [("1", "500")])
-
-    def test_running_attempt_that_fails_is_retrying(self):
-        self.forward()
-        self.responses = {"a1": 500}
-        self.arrive("a1")
-        self.finish_during_migrate("a1")
-        self.assertEqual(self.states(), {"a1": "retrying"})
-
-    def test_running_attempt_that_is_dead_lettered(self):
-        """The route has succeeded without a mark, so another attempt would repeat its effect."""
-        self.forward("once = on")
-        self.arrive("a1")
-        self.finish_during_migrate("a1")
-        age(self.db, HOUR)
-        self.assertEqual((self.sent(), self.states()), ([], {"a1": "dead"}))
+        self.assertEqual((sorted(self.sent(), key=lambda name: name[0]), self.states()), (["a1", "a2", "b1", "b2"], {}))
+        for name in "a1", "b1":
+            self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.requests_for(name)}), 1)
 
     def test_its_commands_harm_nothing(self):
         """Not even as the owner, and when every event is old enough to be purged."""
