@@ -100,12 +100,13 @@ BEGIN
     END LOOP;
     IF firsts <> '{}' THEN
         WITH heads AS (
-            -- A forward that has superseded another takes that one's place, or a busy aggregate would never be sent during a
-            -- backlog. Other heads go to the back of the queue, where a claim's cursor cannot have passed them.
+            -- A forward that has superseded another, and so has waited for longer than it exists, keeps the place that
+            -- hookonce_queue_inherit gave it. Other heads go to the back of the queue, where a claim's cursor cannot have passed them.
             UPDATE hookonce_queue
                SET state = CASE attempts WHEN 0 THEN 'pending' ELSE 'retrying' END,
-                   available_at = CASE WHEN latest IS NOT NULL AND waiting_since < available_at AND available_at <= now()
-                                       THEN waiting_since ELSE greatest(available_at, now()) END
+                   available_at = CASE WHEN latest IS NOT NULL
+                                        AND waiting_since < coalesce(delayed_until, (SELECT created_at FROM outbox WHERE id = message_id))
+                                       THEN available_at ELSE greatest(available_at, now()) END
              WHERE ctid = ANY (ARRAY(SELECT ctid FROM hookonce_queue WHERE ctid = ANY (firsts) FOR NO KEY UPDATE SKIP LOCKED))
             RETURNING order_key)
         SELECT undecided || ARRAY(SELECT unnest(headless) EXCEPT TABLE heads) INTO undecided;
@@ -123,11 +124,13 @@ DECLARE
 BEGIN
     FOR ended IN
         SELECT order_key, min(ordered_at) AS ordered_at, min(first_due_at) AS first_due_at,
+               min(available_at) FILTER (WHERE attempts = 0) AS place,
                min(coalesce(waiting_since, delayed_until, (SELECT created_at FROM outbox WHERE id = message_id))) AS waiting_since
           FROM hookonce_queue WHERE message_id = ANY ($1) AND NOT resent GROUP BY order_key
     LOOP
         UPDATE hookonce_queue
            SET first_due_at = least(first_due_at, ended.first_due_at),
+               available_at = least(available_at, CASE WHEN available_at <= now() THEN ended.place END),
                waiting_since = least(waiting_since, CASE WHEN ended.waiting_since <= now() THEN ended.waiting_since END)
          WHERE ctid = (SELECT ctid FROM hookonce_queue
                         WHERE order_key = ended.order_key AND state IN ('new', 'blocked', 'dead', 'withheld')

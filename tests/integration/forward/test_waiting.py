@@ -26,6 +26,24 @@ class Waiting(Forward):
             self.db.place()
         self.assertEqual(self.sent(), ["a1", "busy3", "c1", "d1"])
 
+    def test_heir_of_a_failed_forward_does_not_go_first_again(self):
+        """The failing object changes during each attempt. Its age must still count from its first event."""
+        self.forward("concurrency = 1", "order = body:thing", "latest = on")
+        self.deliver(event("busy1", thing="b", created=1700000001))
+        self.deliver(event("other", thing="o", created=1700000001))
+        simulated_time.age(self.db, HOUR)
+
+        def fail_and_change(request):
+            name = request.headers["Hookonce-Event-Id"]
+            if name in ("busy1", "busy2"):
+                number = int(name[-1]) + 1
+                self.deliver(event("busy%d" % number, thing="b", created=1700000000 + number))
+            return 200 if name == "other" else 500
+
+        self.app.answer = fail_and_change
+        self.assertEqual(self.sent()[:4], ["busy1", "other", "busy2", "busy3"])
+        self.assertGreaterEqual(self.longest_wait(), HOUR)
+
     def test_delivery_that_is_returned_keeps_its_place(self):
         """Two processes compete for the rate's permits, and the loser returns what it has claimed."""
         self.forward("concurrency = 1", "rate = 20/s")
