@@ -184,7 +184,7 @@ const struct cmd cmd_purge = {
             "dead letters, sent messages and reviews are kept, and response counts for 60d.\n"
             "Safe under live traffic and to interrupt.",
     .options = options,
-    .needs = CMD_URL | CMD_DB | CMD_DRY,
+    .needs = CMD_CONFIG | CMD_URL | CMD_DB | CMD_DRY,
     .seconds = PURGE_STEP_MS / 1000,
     .check = purge_check,
     .run = purge,

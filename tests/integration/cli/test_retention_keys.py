@@ -62,6 +62,8 @@ class RetentionKeys(Forward):
         self.store(40, 100)
         self.cli("purge", "--database", self.db.url)
         self.assertEqual(self.left(), {40: True, 100: False})
+        run = self.operator("purge", "--database", self.db.url, "--config", self.conf, env=hook.environment())
+        self.assertEqual((run.returncode, run.stderr, self.left()), (0, "", {40: True, 100: False}))
 
     def test_database_option_still_needs_no_valid_file(self):
         self.configure(STRIPE)
