@@ -353,8 +353,9 @@ static void evaluate_delay(struct health *h, const char *sink, int slowest,
             late.advice =
                 "make the receiver faster, or raise concurrency; each aggregate keeps its order";
         findings_add(&h->findings, &late,
-                     "%s are unsent: %s cannot keep up with one event at a time", what,
-                     sink != NULL ? "the route" : h->sinks[slowest].name);
+                     "%s are unsent: %s cannot keep up with one event at a time (see %s)", what,
+                     sink != NULL ? "the route" : h->sinks[slowest].name,
+                     sink != NULL ? "concurrency and order" : "concurrency");
     } else {
         findings_add(&h->findings, &late, "%s are unsent", what);
     }

@@ -85,7 +85,7 @@ class Waiting(Forward):
         self.db.sql("INSERT INTO hookonce_pauses (endpoint, paused_by) VALUES ('billing', 'anna')")
         self.dispatch()  # a scheduled run that leaves the event
         self.db.sql("DELETE FROM hookonce_pauses")
-        self.assertRegex(*self.overdue(), "the route cannot keep up.*raise concurrency and set order")
+        self.assertRegex(*self.overdue(), r"the route cannot keep up.*\(see concurrency and order\).*raise concurrency and set order")
         for keys in (), ("concurrency = 1", "rate = 1/min"):
             self.forward(*keys)
             self.assertNotIn("concurrency", *self.overdue())

@@ -314,7 +314,7 @@ class Forwards(Tenants):
         self.bind()
         self.forward()
         self.take("b", event("evt_0"))
-        self.assertIn("check the name", self.fails(1, "pause", "shops/nobody"))
+        self.assertIn("has no endpoint shops/nobody", self.fails(1, "pause", "shops/nobody"))
         self.cli("pause", "shops/a")
         for tenant in "ab":
             self.take(tenant, hook.paid("evt_1"))
