@@ -121,5 +121,5 @@ coalesce(last_error, CASE WHEN i.state = 'waiting' THEN :event_hold END,
                                         || date_trunc('second', min(due_at) FILTER (WHERE due_at > now()) - now() + '0.999999 s'),
                                       min('blocked by an earlier event') FILTER (WHERE q.state = 'behind'))
                         FROM hookonce_forwards AS f, LATERAL (SELECT * FROM hookonce_queue_states WHERE message_id = f.id OFFSET 0) AS q
-                       WHERE i.state = 'waiting' AND finished_at IS NULL
+                       WHERE i.state = 'waiting'
                          AND (f.provider, f.endpoint, f.event_id) = (i.provider, i.endpoint, i.event_id)))

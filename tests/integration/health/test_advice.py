@@ -8,7 +8,7 @@ class MissingPrograms(health_case.Case):
     def test_a_worker_is_no_dispatcher(self):
         self.configure(self.sink)
         self.pay()
-        self.age("1 hour", "outbox", "created_at")
+        self.age_messages("1 hour")
         self.db.sql("INSERT INTO webhook_workers VALUES ('receipts', 'host 1', true, now(), 'infinity')")
         finding, = self.findings()
         self.assertIn("no dispatcher is running", finding["error"])

@@ -457,7 +457,7 @@ def reviews_open(t):
 def messages_overdue(t):
     t.configure(t.sink)
     t.pay()
-    t.age("1 hour", "outbox", "created_at")
+    t.age_messages("1 hour")
     yield "critical"
     yield
 
@@ -465,7 +465,7 @@ def messages_overdue(t):
 @scenario
 def messages_retrying(t):
     dispatch(t, 500)
-    t.age("10 min", "outbox", "created_at")
+    t.age_messages("10 min")
     yield "warning"
     yield
     assert_sent(t)
@@ -562,7 +562,7 @@ def sink_paused(t):
     t.configure(t.sink)
     t.ok("outbox", "pause", "crm")
     dispatch(t, 200)
-    t.age("1 hour", "outbox", "created_at")
+    t.age_messages("1 hour")
     yield "critical"
     yield
     assert_sent(t)

@@ -23,7 +23,7 @@ class ForwardOnly(alert_case.Case):
     def fail_on(self, path=hook.PATH):
         self.pay(path=path)
         self.attempt()
-        self.age("10 minutes", "outbox", "created_at")
+        self.age_messages("10 minutes")
 
     def text(self, page):
         return "\n".join(self.page(page, env=self.env).texts)
@@ -82,7 +82,7 @@ class ForwardOnly(alert_case.Case):
     def test_a_failure_does_not_explain_another_endpoints_delay(self):
         self.fail_on()
         self.pay(path="/shop")
-        self.age("10 minutes", "outbox", "created_at")
+        self.age_messages("10 minutes")
         self.assertEqual([(f["code"], f["forward_endpoint"], f["count"]) for f in self.findings()],
                          [("messages_retrying", "billing", 1), ("messages_overdue", "shop", 1)])
 

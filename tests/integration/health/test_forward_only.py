@@ -38,7 +38,7 @@ class Site(alert_case.Case):
         self.sink_status = status
         self.db.set_state("due", "attempts > 0")
         self.say("dispatch --drain " + options)
-        self.age("10 minutes", "outbox", "created_at")
+        self.age_messages("10 minutes")
 
     def form(self, page, label):
         """The fields that a button of the page sends."""

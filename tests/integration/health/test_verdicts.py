@@ -119,7 +119,7 @@ class MessagesOfTestEvents(health_case.Case):
             self.trigger()
         self.configure(self.sink)
         self.assertEqual(self.db.sql("SELECT test FROM outbox"), [("t",)] * 2)
-        self.age("1 hour", "outbox", "created_at")
+        self.age_messages("1 hour")
         self.assertEqual(self.codes(), [])
         self.sink_status = 500
         self.run_("dispatch", "--drain", "--max-attempts", "1")

@@ -153,6 +153,10 @@ class Case(dashboard_case.Program):
     def age(self, interval, table, *columns):
         self.db.sql("UPDATE %s SET %s" % (table, ", ".join("%s = %s - interval '%s'" % (c, c, interval) for c in columns)))
 
+    def age_messages(self, interval):
+        self.age(interval, "outbox", "created_at")
+        self.age(interval, "hookonce_queue", "waiting_since")
+
     def findings(self, *args):
         return json.loads(self.run_("causes", "--json", *args).stdout)
 
