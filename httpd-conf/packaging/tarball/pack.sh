@@ -57,7 +57,7 @@ done
 for file in db/schema.sql db/roles.sql db/examples/*.* httpd-conf/crontab.example; do
     put 644 "$file" "hookonce/$file"
 done
-for file in $(find src/doc -type f ! -name '*.pyc' ! -name '*.png'); do
+find src/doc -type f ! -name '*.pyc' ! -name '*.png' | while read -r file; do
     sed -f httpd-conf/packaging/guide-links.sed "$file" | put 644 /dev/stdin "hookonce/guides/${file#src/doc/}"
 done
 for file in $(cd "$sdk" && find examples -type f); do
