@@ -37,7 +37,7 @@ static struct change_values bind_change(const struct events_change *change, char
 {
     static const char *const states[] = {
         [EVENTS_RETRY] = NULL,         [EVENTS_RETRY_IGNORED] = "ignored",
-        [EVENTS_REPLAY] = "processed", [EVENTS_RETRY_OR_REPLAY] = STATES_FAILED " processed",
+        [EVENTS_REPLAY] = "processed", [EVENTS_RETRY_OR_REPLAY] = (STATES_FAILED " processed"),
         [EVENTS_SKIP] = NULL,
     };
     struct events_filter filter = change->filter;
