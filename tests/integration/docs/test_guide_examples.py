@@ -194,7 +194,7 @@ class Tasks(GuideCase):
 
     @hook.slow
     def test_routine_commands(self):
-        self.configure(top=guides.blocks("dashboard", "Setup")[0])
+        self.configure(top=guides.blocks("dashboard", "Logins")[0])
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
         self.assertIn("InvoicePaymentBooked", self.follow("operations", "Find an event", 4))
         self.assertShown("monitoring", "Health check")
