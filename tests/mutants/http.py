@@ -3,7 +3,7 @@
 MUTANTS = {
     1: (
         ("a broken chunked upload passes for a whole one", [("src/http/http_cgi.c", "is_abandoned() ? -1", "is_abandoned() ? 0")],
-         ["receive/test_cut_bodies.py::Servers::test_mod_cgid"]),
+         ["receive/test_cut_bodies.py::Rule::test_an_upload_that_the_server_has_abandoned"]),
         ("all wait for a sender that is slow", [("src/http/http_fcgi.c", "*whole = is_whole(fd)", "*whole = true")],
          ["receive/test_group_commit.py::Together::test_a_body_that_comes_late"]),
     ),

@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import socket
+import subprocess
 import unittest
 
 import hook
@@ -40,6 +41,17 @@ class Rule(Shape):
             self.assertAnswer(self.post(body, kind, **CHUNKED), 411, "body_undelimited")
             self.assertAnswer(self.post(body, kind), 200, "ignored")
             self.assertAnswer(self.post(body, kind, path="/webhooks/signed", HTTP_X_TOKEN=mac(TOKEN, body).hex(), **CHUNKED), 200, "ignored")
+
+    def test_an_upload_that_the_server_has_abandoned(self):
+        """Apache closes the program's output when an upload breaks. What has arrived by then may look whole."""
+        self.configure(ENDPOINTS)
+        body, (reader, output) = b"{}", os.pipe()
+        request = hook.variables(body, path="/webhooks/token", CONTENT_TYPE="application/json", HTTP_X_TOKEN=TOKEN, HTTP_X_ID="1", **CHUNKED)
+        os.close(reader)
+        subprocess.run([hook.FCGI], env={**self.env, **request}, input=body, stdout=output, stderr=subprocess.DEVNULL, timeout=hook.PATIENCE)
+        os.close(output)
+        self.assertEqual(self.db.count("webhook_inbox"), 0)
+        self.assertAnswer(hook.cgi(self.env, request, body), 200, "ignored")
 
     def test_the_status_is_one_that_the_sender_retries(self):
         self.configure(ENDPOINTS + "retry_on = 5xx\n")
