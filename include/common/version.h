@@ -2,6 +2,6 @@
 #ifndef HOOKONCE_VERSION_H
 #define HOOKONCE_VERSION_H
 
-#define HOOKONCE_VERSION "1.4.0"
+#define HOOKONCE_VERSION "1.5.0"
 
 #endif
