@@ -107,7 +107,7 @@ $(B)/%.sql.c $(B)/%.sql.h: src/%.sql src/postgres/statements.awk
 	@awk -f src/postgres/statements.awk -v out=$(B) $<
 
 $(call OBJ,$(STATEMENTS)): %.o: %.c Makefile
-	$(CC) $(ALL_CFLAGS) -c -o $@ $<
+	$(CC) -Iinclude $(ALL_CFLAGS) -c -o $@ $<
 
 $(B)/sql_parts.h: src/postgres/statements.awk $(STATEMENTS:%=src/%) | $(B)
 	@awk -v table=$@ -f $^

@@ -1,11 +1,19 @@
-/* states.h: the states of events and messages. A state has a name, which SQL, JSON, CSV and metrics
- * use, and a label, which is all that people are shown. Input may use either, or an alias.
- * known is a list of names such as RECEIPT_STATES. */
+/* states.h: the states of events and messages. A state has a released name, which views, JSON, CSV
+ * and metrics use, and a label, which is all that people are shown. Input may use either, or an
+ * alias. known is a list of names such as RECEIPT_STATES. */
 #ifndef HOOKONCE_STATES_H
 #define HOOKONCE_STATES_H
 
-/* The names for retrying and dead-lettered: what a retry takes by default. */
-#define STATES_FAILED "failing resting"
+/* The states that were released under another name. C and .sql files use these constants. */
+#define STATE_PENDING   "waiting"
+#define STATE_RUNNING   "working"
+#define STATE_RETRYING  "failing"
+#define STATE_DEAD      "resting"
+#define STATE_BLOCKED   "behind"
+#define STATE_DELIVERED "published"
+
+/* What a retry takes by default. */
+#define STATES_FAILED STATE_RETRYING " " STATE_DEAD
 
 enum { STATES_MAX = 128 };
 

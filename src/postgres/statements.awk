@@ -172,11 +172,17 @@ function symbol(name) {
     return name (members[name] ~ /\$/ ? "_named_sql" : "_sql")
 }
 
-function write_string(name, file,    pieces, sql, lines, n, i) {
+function write_string(name, base,    file, pieces, sql, lines, n, i) {
+    file = base ".c"
     n = split(text[name], pieces, MARK)
     for (i = 1; i <= n; i++)
         sql = sql (i % 2 ? pieces[i] : "$" position(name, pieces[i]))
     gsub(/[\\"?]/, "\\\\&", sql)
+    # STATE_DEAD and the like become SQL literals, whose text the C compiler fills in.
+    if (gsub(/STATE_[A-Z]+/, "'\" & \"'", sql) > 0) {
+        print "#include \"admin/states.h\"" >file
+        print base ".o: include/admin/states.h" >(base ".d")
+    }
     printf "const char %s[] =\n", symbol(name) >file
     n = split(sql, lines, "\n")
     for (i = 1; i < n; i++)
@@ -208,7 +214,7 @@ function write(source,    base, header, guard, words, n, i, name) {
     for (i = 1; i <= n; i++) {
         name = words[i]
         if (kind[name] == "name") {
-            write_string(name, base ".c")
+            write_string(name, base)
             print "extern const char " symbol(name) "[];" >header
             if (members[name] != "" && members[name] !~ /\$/)
                 print "#define " name "_named_sql " symbol(name) >header

@@ -79,6 +79,15 @@ owner = $4
 20=1 20=2 20=7 25=ann """)
 
     @hook.long
+    def test_states_become_their_released_names(self):
+        """A misspelt state does not compile."""
+        self.awk("SELECT STATE_DAED\n", "-v", "out=build")
+        self.assertIn("STATE_DAED", self.compile("cc", "x_sql, NULL", "build/part/x.sql.c").stderr)
+        self.awk("SELECT ARRAY[STATE_DEAD, STATE_BLOCKED]\n", "-v", "out=build")
+        self.assertEqual(self.compile("cc", "x_sql, NULL", "build/part/x.sql.c").stderr, "")
+        self.assertEqual(self.run_here("./a.out").stdout, "SELECT ARRAY['resting', 'behind']\n")
+
+    @hook.long
     def test_wrong_names_do_not_compile(self):
         """These are errors without -Werror, too."""
         self.generate()
