@@ -156,7 +156,8 @@ clean: ## remove the build directories
 $(B):
 	mkdir -p $(B)
 
--include $(wildcard $(B)/*.d $(B)/*/*.d $(B)/*/*/*.d)
+# The rules of a .sql file that no longer exists are left out: they would try to make its header again.
+-include $(filter-out %.sql.d,$(wildcard $(B)/*.d $(B)/*/*.d $(B)/*/*/*.d)) $(wildcard $(STATEMENTS:%=$(B)/%.d))
 
 ##@ Package
 
