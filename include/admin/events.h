@@ -64,7 +64,7 @@ enum events_action {
     EVENTS_RETRY_IGNORED,   /* without a handler, or filtered out; skipped ones only by id */
     EVENTS_REPLAY,          /* processed events */
     EVENTS_RETRY_OR_REPLAY, /* those of EVENTS_RETRY and of EVENTS_REPLAY */
-    EVENTS_SKIP,            /* failed or held events, and failed deliveries; needs a note */
+    EVENTS_SKIP,            /* failed or held events, and failed requests; needs a note */
 };
 
 struct events_change {
@@ -88,7 +88,7 @@ struct events_change {
 };
 
 /* Selects the events that the action applies to. Ignored events must pass their endpoint's filters
- * in conf; where conf is NULL or lacks the endpoint, the decision made at delivery stands. */
+ * in conf; where conf is NULL or lacks the endpoint, the decision made on arrival stands. */
 enum status events_select(struct db *db, const struct conf *conf,
                           struct events_change *change) MUST_CHECK;
 /* Changes those of the selected events that still qualify, and resolves their reviews. */

@@ -24,7 +24,7 @@ struct preview {
     const char *obstacle;         /* after ST_REFUSED; follows "event ID" */
 };
 
-/* Previews the delivery of an event that has no receipt. A handler's failure is returned. */
+/* Previews the arrival of an event that has no receipt. A handler's failure is returned. */
 enum status preview_request(struct db *db, const struct receipt *receipt,
                             struct preview *preview) MUST_CHECK;
 

@@ -13,7 +13,7 @@ struct response_times {
     int64_t buckets[DURATION_BUCKETS]; /* not cumulative */
 };
 
-/* Describes the n-th endpoint that had deliveries. Returns false after the last one. */
+/* Describes the n-th endpoint that had requests. Returns false after the last one. */
 bool response_times_at(const struct health *health, int n, struct response_times *times);
 /* Adds pairs of bound and count, separated by spaces, to buckets. */
 void response_buckets_read(const char *pairs, int64_t buckets[DURATION_BUCKETS]);

@@ -22,7 +22,7 @@ extern const size_t migrations_count;
 
 /* Repairs the schema and applies the missing migrations in one transaction, under an advisory lock,
  * so that several hosts may start at once. While a long reader such as a backup holds a table,
- * retries until the deadline without blocking deliveries. *applied counts the applied migrations.
+ * retries until the deadline without blocking requests. *applied counts the applied migrations.
  * ST_REFUSED: see repair->obstacle. */
 enum status schema_migrate(struct db *db, struct repair *repair, int *applied) MUST_CHECK;
 

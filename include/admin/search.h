@@ -1,5 +1,5 @@
 /* search.h: finds receipts by an event id or its prefix, or by an identifier or an e-mail address
- * anywhere in them. Deliveries do not write the index; searches and purges
+ * anywhere in them. Requests do not write the index; searches and purges
  * do. A row of hookonce_index has the words of up to 100 receipts. The caller frees all rows. */
 #ifndef HOOKONCE_SEARCH_H
 #define HOOKONCE_SEARCH_H

@@ -13,7 +13,7 @@ struct spool_state {
     const char *name; /* DIRECTORY, or HOST:DIRECTORY for a reported one */
     struct spool_usage usage;
     bool database_full;          /* why the files wait; known only for this host's spool */
-    char error[SPOOL_ERROR_MAX]; /* why a local spool accepts no deliveries; else "" */
+    char error[SPOOL_ERROR_MAX]; /* why a local spool accepts no requests; else "" */
 };
 
 struct spool_health {

@@ -40,7 +40,7 @@ int view_count(const struct view *view);
 void view_add_select(struct buf *sql, const struct view_column *columns, int count);
 /* Opens a transaction for queries over whole tables. It turns off JIT compilation and parallel
  * workers, which take longer to start than most of these queries run, and would take CPU from
- * deliveries. It also prefers index scans: once a purge has left free space among old receipts,
+ * requests. It also prefers index scans: once a purge has left free space among old receipts,
  * PostgreSQL overestimates the cost of the index on received_at. */
 enum status view_begin(struct db *db) MUST_CHECK;
 /* The same with one snapshot for all queries. db_roll_back must follow. */

@@ -1,6 +1,6 @@
 /* reconcile.h: finds the events that a provider sent to an endpoint and that the inbox never got.
  * Compares the provider's list with the receipts. Missing events go through respond.h like any
- * delivery, oldest first; if a delivery arrives at the same moment, the receipt's key decides.
+ * request, oldest first; if a request arrives at the same moment, the receipt's key decides.
  * GitHub is asked to redeliver. An event is left alone if another endpoint or program may have
  * handled it; the run then has a shortfall, as for anything else that it cannot cover, and opens a
  * review. A run that is stopped half-way has lost nothing. A provider is a row in reconcile.c,
@@ -68,7 +68,7 @@ struct reconcile {
     struct buf ambiguous_types; /* the ambiguous events, by type */
     struct buf subjects;        /* of the shortfalls, one per line */
     const char *account;    /* the connected account whose lists are read; NULL: api_key's own */
-    char usual_version[64]; /* API version of the deliveries; "": not read yet, "-": no check */
+    char usual_version[64]; /* API version of the webhooks; "": not read yet, "-": no check */
     struct web *web;
     struct responder *responder;
     struct subscriptions *subscriptions; /* NULL: the endpoint gets all that the provider lists */

@@ -17,7 +17,7 @@
 struct request;
 
 enum breaker_use {
-    BREAKER_DELIVERY,    /* may be denied */
+    BREAKER_REQUEST,     /* may be denied */
     BREAKER_DEFERRABLE,  /* likewise, but its handler can be left to a worker */
     BREAKER_LAST_CHANCE, /* the event is lost unless it is stored now: never denied */
     BREAKER_BATCH,       /* denied while a circuit is open */

@@ -78,7 +78,7 @@ SELECT count(DISTINCT message_id) FROM hookonce_queue
  WHERE message_id = ANY ($ids::bigint[]) AND state = 'withheld' AND coalesce(sink = split_part($sink, '/', 1), true)
 
 -- name: description_event_states
--- Counts the events $keys by state. A failed delivery has no receipt.
+-- Counts the events $keys by state. A failed request has no receipt.
 SELECT coalesce(e.state, 'not stored'), count(*)
   FROM unnest($keys::text[]) AS key LEFT JOIN LATERAL (
        SELECT state FROM webhook_inbox AS w, LATERAL :event_of_receipt AS event

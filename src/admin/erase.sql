@@ -120,7 +120,7 @@ CASE WHEN source_event_id IS NOT NULL
 regexp_replace(old_value, $delimited, '\1\2[erased]', 'gi')
 
 -- name: erase_failure_open
--- A part: the failed delivery v is unresolved.
+-- A part: the failed request v is unresolved.
 EXISTS (SELECT FROM webhook_open_failures AS f
          WHERE (f.provider, f.endpoint, f.event_id) = (v.provider, v.endpoint, v.event_id))
 
@@ -205,7 +205,7 @@ SELECT count(*) FROM deleted
 
 -- name: erase_failures
 -- with: erase_rows
--- Deletes failed deliveries.
+-- Deletes failed requests.
 WITH deleted AS (
   DELETE FROM webhook_failures AS v
    USING jsonb_to_recordset($keys::jsonb) AS k (provider text, endpoint text, event_id text)

@@ -283,7 +283,7 @@ static enum status write_forwards(struct db *db, const struct events_change *cha
     return status;
 }
 
-/* Resolves the selected failed deliveries, and adds their number to *changed. */
+/* Resolves the selected failed requests, and adds their number to *changed. */
 static enum status skip_failures(struct db *db, const struct selection *selection, int64_t *changed)
 {
     return sql_count(

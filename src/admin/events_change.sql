@@ -43,7 +43,7 @@ SELECT :event_key, event_id FROM webhook_inbox
 
 -- name: events_select_to_skip
 -- with: change_selection
--- A skip also covers failed deliveries. These have no receipt, so they match neither a state nor a cause.
+-- A skip also covers failed requests. These have no receipt, so they match neither a state nor a cause.
 :events_select
 UNION ALL
 SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_failures AS f) AS failures
@@ -143,8 +143,8 @@ WITH chosen AS (
 SELECT count(*), array_agg(:event_key) FROM chosen
 
 -- name: events_skip_failures
--- Resolves the failed deliveries with these $keys, and returns their number plus $changed. It writes no receipt, so a
--- later delivery of such an event is still applied.
+-- Resolves the failed requests with these $keys, and returns their number plus $changed. It writes no receipt, so a
+-- later request with such an event is still applied.
 WITH resolved AS (
   UPDATE webhook_failures SET resolved_at = now()
    WHERE (:event_key IN (SELECT :event_key FROM :open_failures AS f

@@ -12,7 +12,7 @@
 enum {
     POLL_MS = 50,
     STEP_MS = 60000,
-    LAST_RELEASE_MAX = 200, /* events that are released while deliveries have to wait */
+    LAST_RELEASE_MAX = 200, /* events that are released while requests have to wait */
     YIELD_MS = 10,
     LAG_MAX = 1000, /* see drain */
 };
@@ -175,7 +175,7 @@ static enum status apply_backlog(struct resume *r, int *count)
     return status;
 }
 
-/* Hands all but the latest held events to the workers, without delaying deliveries. */
+/* Hands all but the latest held events to the workers, without delaying requests. */
 static enum status release_most(struct resume *r)
 {
     enum status status;
@@ -208,7 +208,7 @@ static enum status try_lift(struct resume *r, bool release)
         return status;
     r->result->queued += db_number(rows[1], 0, DB_ONLY_COLUMN);
     r->result->finished = db_true(rows[2], 0, DB_ONLY_COLUMN);
-    if (release && !r->result->finished) /* lets the waiting deliveries through */
+    if (release && !r->result->finished) /* lets the waiting requests through */
         clock_jitter(YIELD_MS, 2 * YIELD_MS, INT64_MAX);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         db_rows_free(rows[i]);

@@ -37,7 +37,7 @@ SELECT count(*) FROM touched WHERE held
 
 -- name: pause_writers
 -- A part: the transactions that are writing receipts or queue entries, and so may not have seen a new pause.
--- Requesting a conflicting lock would also wait for them, but would block deliveries meanwhile.
+-- Requesting a conflicting lock would also wait for them, but would block requests meanwhile.
 SELECT virtualtransaction FROM pg_locks
  WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())
    AND relation IN ('webhook_inbox'::regclass, 'hookonce_queue'::regclass) AND mode = 'RowExclusiveLock'
@@ -89,7 +89,7 @@ SELECT provider, endpoint, event_id FROM :pause_backlog ORDER BY available_at, e
 -- name: pause_lock
 -- with: pause
 -- The trigger hookonce_hold shares this lock while it holds a receipt back. Taking it waits for
--- those deliveries and blocks new ones, so that no receipt is held after the pause has ended.
+-- those requests and blocks new ones, so that no receipt is held after the pause has ended.
 SELECT pg_advisory_xact_lock(
   730947123, hashtext('webhook_inbox'::regclass::oid || ':' || split_part($endpoint, '/', 1)))
 

@@ -40,7 +40,7 @@ static const struct purge_step {
     {KEEP_PAYLOADS, PURGED_VARIANTS, purge_variants_sql},
 };
 
-/* Runs one transaction and pauses as long as it took, so that deliveries get the disk too. */
+/* Runs one transaction and pauses as long as it took, so that requests get the disk too. */
 static enum status run_batch(struct db *db, const char *sql, const struct db_params *params,
                              struct db_rows **rows)
 {

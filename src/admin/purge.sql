@@ -304,7 +304,7 @@ SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
 
 -- name: purge_failures
 -- with: purge_step
--- Deletes resolved failed deliveries.
+-- Deletes resolved failed requests.
 WITH deleted AS (
   DELETE FROM webhook_failures WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM webhook_failures WHERE resolved_at < now() - make_interval(secs => $seconds) LIMIT 5000))

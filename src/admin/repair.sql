@@ -301,7 +301,7 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
 ), is_first AS (
   SELECT EXISTS (TABLE first_round) AS is_first
 ), steps (n, label, script) AS (
-  -- Deliveries lock webhook_handlers first, and so must whoever locks the other tables.
+  -- Requests lock webhook_handlers first, and so must whoever locks the other tables.
   SELECT 0, NULL, 'LOCK webhook_handlers' FROM own_tables
    WHERE name = 'webhook_handlers'
      AND (EXISTS (TABLE droppable) OR EXISTS (SELECT FROM second_round WHERE NOT starts_with(label, 'function ')))

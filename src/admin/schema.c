@@ -139,7 +139,7 @@ enum status schema_check(struct db *db, struct repair *repair)
     return status;
 }
 
-/* Deliveries lock webhook_handlers first. A migration must do the same: under load, it would never
+/* Requests lock webhook_handlers first. A migration must do the same: under load, it would never
  * get that lock while it holds the inbox. */
 static const char first_lock_sql[] =
     "DO $$ BEGIN\n"
@@ -173,7 +173,7 @@ static enum status migrate_all(struct db *db, struct repair *repair, int *count)
 
 static enum status try_migrate(struct db *db, struct repair *repair, int *applied)
 {
-    /* While a migration waits for a lock, every delivery queues behind it. */
+    /* While a migration waits for a lock, every request queues behind it. */
     static const struct db_limits limits = {.lock_ms = 500};
     enum status status = db_begin(db, &limits);
 

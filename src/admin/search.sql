@@ -89,7 +89,7 @@ slices AS NOT MATERIALIZED (
 -- name: search_found
 -- with: search
 -- Defines "found": the receipts that contain the word, or whose id begins with it; of each kind at least the newest
--- $limit + $offset. $anywhere and $delimited: the word's patterns. $failures: failed deliveries to add, as JSON. $since
+-- $limit + $offset. $anywhere and $delimited: the word's patterns. $failures: failed requests to add, as JSON. $since
 -- and $until: the period of unindexed receipts to read, '' for no limit. $most_ids: the most ids to consider, where
 -- speed matters more than completeness.
 WITH RECURSIVE search AS NOT MATERIALIZED (

@@ -23,7 +23,7 @@ SELECT count(*) FROM receipt
  AND NOT EXISTS (SELECT FROM webhook_variants AS v WHERE v.review_id = r.id AND :variant_undecided))
 
 -- name: variants_resolve_reviews
--- Resolves those reviews. The lock waits for deliveries that are adding a variant, so that the UPDATE sees it.
+-- Resolves those reviews. The lock waits for requests that are adding a variant, so that the UPDATE sees it.
 DO $$ BEGIN
   PERFORM FROM webhook_reviews AS r WHERE :variant_review_settled FOR UPDATE;
   UPDATE webhook_reviews AS r SET resolved_at = now(), note = 'no variant is pending' WHERE :variant_review_settled;

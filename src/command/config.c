@@ -23,7 +23,7 @@ static enum status config_explain(const struct command *c)
     return status;
 }
 
-/* These are only warnings: deliveries do not depend on api_key, and what looks like a paste error
+/* These are only warnings: requests do not depend on api_key, and what looks like a paste error
  * may be intended. */
 static void warn_of_credentials(const struct conf *conf)
 {

@@ -37,7 +37,7 @@ static enum status try_event(struct db *db, const struct receipt *receipt, bool 
     return status;
 }
 
-/* Reads a payload the way a delivery's body is read: characters that jsonb cannot store are
+/* Reads a payload the way a request's body is read: characters that jsonb cannot store are
  * replaced. */
 static enum status read_payload(const char *path, struct buf *payload)
 {

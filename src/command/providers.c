@@ -27,7 +27,7 @@ static const struct scheme *scheme_shown(const struct provider *p)
     return endpoint(p)->policy.scheme;
 }
 
-/* Returns whether the provider retries a failed delivery: "yes", "some", "never", or "?" if
+/* Returns whether the provider retries a failed request: "yes", "some", "never", or "?" if
  * unknown. */
 static const char *repeats(const struct provider *p)
 {
@@ -61,8 +61,8 @@ static void describe_defaults(const struct conf_endpoint *e, struct buf *out)
     buf_format(out, "; %d during a database outage without a spool", conf_failure_code(e, 503));
 }
 
-/* Calls add for each part of a delivery that the signature does not cover. Anyone who captures a
- * delivery can change these parts. */
+/* Calls add for each part of a request that the signature does not cover. Anyone who captures a
+ * request can change these parts. */
 static void add_unsigned(const struct scheme *s, void (*add)(void *to, const char *part), void *to)
 {
     const char *type = s->type[0].where;

@@ -1,4 +1,4 @@
-/* hookonce show: one event's details, timeline, payload and failed deliveries. */
+/* hookonce show: one event's details, timeline, payload and failed requests. */
 #include "admin/audit.h"
 #include "admin/failures.h"
 #include "admin/timeline.h"

@@ -137,7 +137,7 @@ static void print_types(const struct db_rows *types)
         text_table(stdout, columns, (int)ARRAY_LEN(columns), &cells, text_width(stdout));
 }
 
-/* Prints the reason and the age of an endpoint's last rejected or failed delivery. */
+/* Prints the reason and the age of an endpoint's last rejected or failed request. */
 static void print_last_error(const struct db_rows *rows, int row, const char *word, int reason,
                              int last)
 {

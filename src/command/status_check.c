@@ -14,7 +14,7 @@ static const struct plugin_state {
 };
 
 /* A plugin that cannot measure reports UNKNOWN, unless something else is known to be critical. A
- * schema that is too old is such knowledge: no delivery can be stored. */
+ * schema that is too old is such knowledge: no request can be stored. */
 static struct plugin_state state_of(const struct health *h)
 {
     int critical = 0;

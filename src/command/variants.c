@@ -55,7 +55,7 @@ static enum status run_handler(struct db *db, const struct receipt *receipt, boo
 
     if (status == ST_OK && claims.count > 0)
         status = process_claimed(db, &claim_policy_default, &claims, 0, &result);
-    if (forwarded && result.outcome == OUTCOME_IGNORED) /* as in the response to a delivery */
+    if (forwarded && result.outcome == OUTCOME_IGNORED) /* as in the response to a request */
         result.outcome = OUTCOME_ACCEPTED;
     print_outcome(receipt->event->id,
                   status != ST_OK     ? "stored; a worker must retry it"

@@ -27,7 +27,7 @@ void traffic_stats(struct buf *out, const struct health *health, const struct tr
 void traffic_chart(struct buf *out, const struct traffic *traffic, bool with_axis);
 
 /* Adds a card with each endpoint's response time percentiles of the last 24 hours, beside its
- * provider's timeout. Adds nothing if there were no deliveries. */
+ * provider's timeout. Adds nothing if there were no requests. */
 void latency_table(struct page *p, const struct health *health);
 /* The same for one endpoint, with a histogram. */
 void latency_histogram(struct page *p, const struct health *health, const char *endpoint);

@@ -1,4 +1,4 @@
-/* failures.h: failed deliveries on the search and event pages. */
+/* failures.h: failed requests on the search and event pages. */
 #ifndef HOOKONCE_DASHBOARD_FAILURES_H
 #define HOOKONCE_DASHBOARD_FAILURES_H
 

@@ -127,7 +127,7 @@ static void add_tables(struct page *p, const struct health *health)
     ui_row_end(&p->html);
 }
 
-/* Adds when and why a delivery was last rejected or failed. seconds and reason are column
+/* Adds when and why a request was last rejected or failed. seconds and reason are column
  * numbers. */
 static void add_last_error(struct page *p, const struct db_rows *rows, int row, const char *what,
                            int seconds, int reason)
@@ -143,9 +143,9 @@ static void add_last_error(struct page *p, const struct db_rows *rows, int row, 
     buf_text(&p->html, "</b>");
 }
 
-/* Adds the latest results of deliveries to an endpoint; name "": to unknown paths. Returns whether
+/* Adds the latest results of requests to an endpoint; name "": to unknown paths. Returns whether
  * an event was ever received. */
-static bool add_deliveries(struct page *p, const struct health *health, const char *name)
+static bool add_requests(struct page *p, const struct health *health, const char *name)
 {
     const struct db_rows *rows = health->endpoints;
     char age[TEXT_AGE_MAX];
@@ -164,7 +164,7 @@ static bool add_deliveries(struct page *p, const struct health *health, const ch
     return false;
 }
 
-static bool accepts_deliveries(const struct findings *list, const char *endpoint)
+static bool accepts_requests(const struct findings *list, const char *endpoint)
 {
     for (int i = 0; i < list->count; i++) {
         if (list->of[i].remedy == REMEDY_CONFIG && finding_concerns(&list->of[i], endpoint))
@@ -205,11 +205,11 @@ static void add_endpoint(struct page *p, const struct health *health,
     char title[HTML_PHRASE_MAX];
 
     snprintf(title, sizeof(title), "endpoint %s", endpoint->name);
-    begin_line(p, title, accepts_deliveries(&health->findings, endpoint->name));
+    begin_line(p, title, accepts_requests(&health->findings, endpoint->name));
     buf_text(&p->html, "register this URL with the provider: <code class=\"copy\">");
     add_url(p, origin_public(p->request), endpoint);
     buf_text(&p->html, "</code>");
-    if (!add_deliveries(p, health, endpoint->name))
+    if (!add_requests(p, health, endpoint->name))
         buf_text(&p->html, "<br>no events from the provider yet");
     ui_row_actions(&p->html);
     if (p->changes && !endpoint->has_tenants)
@@ -235,7 +235,7 @@ static void add_database(struct page *p, const struct health *health)
         add_endpoint(p, health, &p->conf->endpoints[i]);
     begin_line(p, "other paths", true);
     buf_text(&p->html, "deliveries to unknown paths are rejected");
-    (void)add_deliveries(p, health, "");
+    (void)add_requests(p, health, "");
     ui_row_end(&p->html);
 }
 

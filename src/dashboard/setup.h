@@ -1,5 +1,5 @@
 /* setup.h: /setup, a checklist for hosts without a shell: the configuration, the database, the
- * tables, the URL to give to the provider, and the last rejected delivery. The page works even if
+ * tables, the URL to give to the provider, and the last rejected request. The page works even if
  * all of them are missing. */
 #ifndef HOOKONCE_DASHBOARD_SETUP_H
 #define HOOKONCE_DASHBOARD_SETUP_H

@@ -1,7 +1,7 @@
 -- The effect of the built-in handlers for Stripe's invoices, between the head and the tail of the
 -- receive statement. Each event carries the whole invoice, so one effect serves all types.
 --
--- The final state does not depend on the order of delivery. The status only moves along
+-- The final state does not depend on the order of arrival. The status only moves along
 -- draft -> open -> uncollectible -> paid or void, and paid_at is the time of the earliest payment.
 
 -- import: inbox/receive.sql

@@ -42,8 +42,8 @@ struct list_api {
     struct list_format events;
     const char *created; /* an event's time */
     bool unfiltered;     /* the list has no time filter, and is sorted newest first */
-    const char *batch;   /* the array that holds the events in a delivery; NULL: none */
-    const char *partner; /* present in deliveries about other accounts; may be NULL */
+    const char *batch;   /* the array that holds the events in a webhook's body; NULL: none */
+    const char *partner; /* present in webhooks about other accounts; may be NULL */
     const char *enable;  /* the request without which no events are listed; may be NULL */
     struct list_webhooks webhooks;
 };

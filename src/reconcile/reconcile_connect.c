@@ -22,7 +22,7 @@ enum status reconcile_deliver_connected(struct reconcile *r, const struct provid
     struct buf text;
 
     buf_init(&text, SIZE_MAX - 1);
-    if (r->account != NULL && (named == NULL || *named != '"')) { /* a delivery names its account */
+    if (r->account != NULL && (named == NULL || *named != '"')) { /* a webhook names its account */
         buf_add(&text, event->text, event->len);
         jsonbuild_text(jsonbuild_reopen(&text), member, r->account);
         completed.text = text.data;

@@ -46,7 +46,7 @@ static ssize_t local_read(void *io, void *to, size_t len)
     return (ssize_t)len;
 }
 
-/* Keeps the delivery's log line, which is written only after a failure. */
+/* Keeps the request's log line, which is written only after a failure. */
 static void keep_line(void *to, const char *line, size_t len)
 {
     snprintf(to, LOG_LINE_MAX, "%.*s", (int)len, line);

@@ -27,7 +27,7 @@ struct reconcile_provider {
 struct provider_event {
     char id[256];
     char key[256], former_key[256]; /* in the inbox, by id and previous_id; "": not computed */
-    bool key_is_certain;            /* a delivery of the event would get the same key */
+    bool key_is_certain;            /* a request with the event would get the same key */
     char type[256];
     char version[64]; /* the event's api_version; "": none */
     int64_t created;  /* seconds since 1970 */
@@ -141,7 +141,7 @@ enum status reconcile_unreadable(struct reconcile *r, const char *id);
 /* Tells whether the endpoint has received thin events, from 30 days before r->since on, or may get
  * some for which a handler is bound. */
 enum status reconcile_had_thin(struct reconcile *r, bool *had) MUST_CHECK;
-/* Warns once if the event's API version is not the usual one of the endpoint's deliveries. */
+/* Warns once if the event's API version is not the usual one of the endpoint's webhooks. */
 enum status reconcile_check_version(struct reconcile *r,
                                     const struct provider_event *event) MUST_CHECK;
 void reconcile_seen_types_free(struct reconcile_seen_types *seen_types);

@@ -1,5 +1,5 @@
 /* Computes the keys under which the inbox stores a listed event, with the code that reads a
- * delivery. They differ from the provider's id if the endpoint has the key "id" or "previous_id".
+ * request. They differ from the provider's id if the endpoint has the key "id" or "previous_id".
  */
 #include "reconcile_internal.h"
 

@@ -19,7 +19,7 @@ SELECT ceil(extract(epoch FROM min(received_at)))::bigint,
 -- with: reconciled
 -- Returns the time from which events may be missing. That is the earliest of:
 -- - $last_receipt, the last receipt before the period, unless an earlier run has covered it;
--- - an hour before a delivery that failed, was rejected or was misrouted, unless an earlier run has covered it;
+-- - an hour before a request that failed, was rejected or was misrouted, unless an earlier run has covered it;
 -- - the start of an incomplete run, unless a later run has covered it;
 -- - the end of the last covered period.
 -- $oldest_listed is the oldest time that the provider lists.

@@ -73,7 +73,7 @@ static enum breaker_use breaker_use_of(const struct request *r)
 {
     if (store_is_last_chance(r))
         return BREAKER_LAST_CHANCE;
-    return r->endpoint->mode == MODE_SYNC ? BREAKER_DELIVERY : BREAKER_DEFERRABLE;
+    return r->endpoint->mode == MODE_SYNC ? BREAKER_REQUEST : BREAKER_DEFERRABLE;
 }
 
 /* Fails a request with the error that opened the circuit. */

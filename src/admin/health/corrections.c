@@ -1,5 +1,5 @@
 /* Findings about events that an earlier setting left out, and that the current one wants. The
- * findings of filters.c and deliveries.c end when a filter, a binding or an account is corrected.
+ * findings of filters.c and requests.c end when a filter, a binding or an account is corrected.
  * These rules continue them until an operator recovers or skips the events. */
 #include "recent.h"
 #include "rules.h"

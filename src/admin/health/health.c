@@ -150,7 +150,7 @@ static enum status run_steps(struct health *h, struct db *db)
         load_sinks,
         load_responses,
         evaluate_installation,
-        evaluate_deliveries,
+        evaluate_requests,
         evaluate_causes,
         evaluate_background, /* loads h->cron */
         evaluate_queues,

@@ -91,7 +91,7 @@ SELECT coalesce(sum(events - usual), 0)
 -- name: health_responders
 -- The number of running responders, and the seconds since the last one exited; -1 means unknown.
 -- A killed process records no exit, so its last heartbeat counts as one. If any response was sent
--- after that, deliveries are still accepted (by plain CGI, for example) and no exit is reported.
+-- after that, requests are still accepted (by plain CGI, for example) and no exit is reported.
 SELECT CASE WHEN count(*) > 0 THEN count(*) FILTER (WHERE running) ELSE -1 END,
        CASE WHEN NOT bool_or(running)
              AND max(last) >= (SELECT coalesce(max(last_at), '-infinity') FROM webhook_answers

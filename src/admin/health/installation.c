@@ -116,7 +116,7 @@ static void evaluate_tenants(struct health *h, const struct conf_endpoint *secti
         add_placeholder(h, section->name, survey.placeholder);
 }
 
-/* Only a warning, because deliveries do not need the API. The key's value is left to doctor. */
+/* Only a warning, because requests do not need the API. The key's value is left to doctor. */
 static void evaluate_api(struct health *h, const struct conf_endpoint *endpoint)
 {
     struct conf_endpoint e = *endpoint;

@@ -135,7 +135,7 @@ SELECT 'database', 0, 0, 0, * FROM obstacles
 
 -- name: integrity_receivers
 -- with: integrity
--- The roles that receive deliveries, and may also work the queues. Such a role needs its privileges even to report a
+-- The roles that receive requests, and may also work the queues. Such a role needs its privileges even to report a
 -- failure. The detail is what the role lacks to reach the tables at all. Two more columns give its name, and whether it
 -- works the queues. Only the narrow grants of db/roles.sql show that: a responder may have broad ones for its handlers.
 workers (grantee) AS (

@@ -195,7 +195,7 @@ static bool has_endpoint(const struct db_rows *rows, const char *name)
     return false;
 }
 
-/* A configured endpoint starts at 0, so that rate() sees its first deliveries. */
+/* A configured endpoint starts at 0, so that rate() sees its first requests. */
 static enum status add_histograms(struct db *db, const struct conf *conf, struct buf *out)
 {
     struct db_rows *rows;

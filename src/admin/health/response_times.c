@@ -49,7 +49,7 @@ bool response_times_at(const struct health *health, int n, struct response_times
     return true;
 }
 
-/* Never critical: a delivery that does time out is reported as failed. */
+/* Never critical: a request that does time out is reported as failed. */
 static void classify_slow(struct health *h, struct finding *f, const struct db_rows *rows, int row)
 {
     const struct conf_endpoint *e = health_endpoint(h, f->subject);

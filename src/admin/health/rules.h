@@ -69,7 +69,7 @@ enum status evaluate_hazards(struct health *h, struct db *db);
 
 /* The rules of each file. */
 enum status evaluate_installation(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_deliveries(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_requests(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_causes(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_queues(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_libraries(struct health *h, struct db *db) MUST_CHECK;

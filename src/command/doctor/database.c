@@ -13,7 +13,7 @@
 
 enum {
     TIMEOUT_SECONDS = 30,
-    SLOW_MS = 250, /* for one round trip; a delivery takes two */
+    SLOW_MS = 250, /* for one round trip; a request takes two */
     SKEW_MAX_SECONDS = 5,
 };
 

@@ -147,7 +147,7 @@ static bool has_outcome(const struct trial *t, const char *outcome)
             (strstr(t->got, "accepted") != NULL || strstr(t->got, "processed") != NULL));
 }
 
-/* Posts an event from several processes at once. Returns whether exactly one delivery was new and
+/* Posts an event from several processes at once. Returns whether exactly one request was new and
  * the others were duplicates. */
 static bool post_at_once(struct trial *t, const struct test *test)
 {

@@ -133,7 +133,7 @@ static bool serves(struct vhost *host, const char *path, enum vhost_method metho
             made_up.digest == request_made_up(host, path, method, 2).digest);
 }
 
-/* The responder never gets a POST, which it would count as a rejected delivery. */
+/* The responder never gets a POST, which it would count as a rejected request. */
 const struct vhost *vhosts_serving(struct vhosts *hosts, const char *path, enum vhost_method method)
 {
     int code;

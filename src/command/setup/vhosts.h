@@ -35,7 +35,7 @@ enum vhost_port { VHOST_CLOSED, VHOST_PLAIN, VHOST_TLS };
 enum vhost_port vhost_test_port(const struct vhost *plain, const struct vhost *tls) MUST_CHECK;
 
 /* Returns whether the host passes an endpoint's path on to the responder. Sends a GET, which is not
- * a delivery. *code: the response's; 0: there was none. */
+ * counted as a webhook. *code: the response's; 0: there was none. */
 bool vhost_passes(const struct vhost *host, const char *path, int *code) MUST_CHECK;
 /* Returns the first host that does; NULL: none. */
 const struct vhost *vhosts_passing(const struct vhosts *hosts, const char *path) MUST_CHECK;

@@ -1,7 +1,7 @@
-/* Findings about deliveries that left no applied event: failed, rejected, filtered or missing. */
+/* Findings about requests that left no applied event: failed, rejected, filtered or missing. */
 #include "rules.h"
 
-#include "admin/health/deliveries.sql.h"
+#include "admin/health/requests.sql.h"
 #include "conf/tenant.h"
 #include "reconcile/reconcile.h"
 #include "stats/rejections.h"
@@ -9,11 +9,11 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* Providers list events by the time of creation, which precedes the delivery. The advised reconcile
+/* Providers list events by the time of creation, which precedes the request. The advised reconcile
  * therefore begins this many seconds before the problem. */
-enum { DELIVERY_DELAY = 3600 };
+enum { REQUEST_DELAY = 3600 };
 
-/* The further columns of deliveries_failed and of deliveries_rejected. */
+/* The further columns of requests_failed and of requests_rejected. */
 enum { FAILED_MISROUTED = RULE_COLUMNS, FAILED_ERROR };
 enum { REJECTED_REASON = RULE_COLUMNS, REJECTED_MISROUTED, REJECTED_BESIDE_SUCCESSES };
 
@@ -23,7 +23,7 @@ enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
 
     if (e != NULL && e->has_tenants && tenant_of(f->subject) == NULL)
         return REMEDY_NONE; /* reconcile needs one tenant, not a whole section */
-    f->remedy_since = f->since - DELIVERY_DELAY;
+    f->remedy_since = f->since - REQUEST_DELAY;
     f->lacks_api_key = e != NULL && reconcile_supports(e) && e->written_key.count == 0;
     return h->conf == NULL || (e != NULL && reconcile_supports(e)) ? REMEDY_RECONCILE : REMEDY_NONE;
 }
@@ -136,7 +136,7 @@ static void evaluate_rejected_count(struct health *h, int row)
         findings_add(&h->findings, &f, "%s", db_value(h->endpoints, row, HEALTH_REJECTED_FOR));
 }
 
-/* If deliveries have been failing or rejected for most of a silent period, that finding explains
+/* If requests have been failing or rejected for most of a silent period, that finding explains
  * the silence, which is not reported as well. */
 static bool is_explained(const struct health *h, const struct finding *silence)
 {
@@ -202,19 +202,19 @@ static void evaluate_activity(struct health *h)
     }
 }
 
-enum status evaluate_deliveries(struct health *h, struct db *db)
+enum status evaluate_requests(struct health *h, struct db *db)
 {
-    enum status status = rule_run(h, db, deliveries_filtered_sql, NULL, classify_filtered);
+    enum status status = rule_run(h, db, requests_filtered_sql, NULL, classify_filtered);
 
     if (status == ST_OK)
-        status = rule_run_parts(h, db, deliveries_successes_sql, deliveries_failed_sql, NULL,
+        status = rule_run_parts(h, db, requests_successes_sql, requests_failed_sql, NULL,
                                 classify_failed);
     if (status == ST_OK)
-        status = rule_run_parts(h, db, deliveries_successes_sql,
-                                SQL(deliveries_rejected, .threshold = INT(HEALTH_REJECTED_MIN)),
+        status = rule_run_parts(h, db, requests_successes_sql,
+                                SQL(requests_rejected, .threshold = INT(HEALTH_REJECTED_MIN)),
                                 classify_rejected);
     if (status == ST_OK)
-        status = rule_run(h, db, deliveries_failed_tests_sql, NULL, classify_failed_tests);
+        status = rule_run(h, db, requests_failed_tests_sql, NULL, classify_failed_tests);
     if (status == ST_OK)
         evaluate_activity(h);
     return status;

@@ -1,9 +1,9 @@
--- The queries of deliveries.c. Each result begins with the columns RULE_* of rules.h.
+-- The queries of requests.c. Each result begins with the columns RULE_* of rules.h.
 -- webhook_answers counts responses by hour, endpoint, status and reason. Its first_at is NULL in rows
 -- that older releases wrote.
 
--- name: deliveries_successes
--- The beginning of deliveries_failed and of deliveries_rejected: the 2xx responses of 30 days, and the
+-- name: requests_successes
+-- The beginning of requests_failed and of requests_rejected: the 2xx responses of 30 days, and the
 -- time of the last one for each endpoint in "affected", which both define. RECURSIVE permits that
 -- forward reference.
 WITH RECURSIVE successes AS NOT MATERIALIZED (
@@ -16,8 +16,8 @@ WITH RECURSIVE successes AS NOT MATERIALIZED (
     FROM affected AS e
 ),
 
--- name: deliveries_failed
--- Deliveries that got a 5xx response or were sent to an unknown path, and may still be missing, by section. Two more
+-- name: requests_failed
+-- Requests that got a 5xx response or were sent to an unknown path, and may still be missing, by section. Two more
 -- columns say whether they were misrouted, and give the latest error.
 errors AS (
   SELECT endpoint, reason, last_error, answers, coalesce(first_at, hour) AS first_at, last_at
@@ -36,7 +36,7 @@ errors AS (
     FROM :open_failures AS f WHERE NOT test
    UNION ALL
   -- Any other response counts until its period is reconciled, or until it is an hour old and a later
-  -- delivery has succeeded.
+  -- request has succeeded.
   SELECT endpoint, reason, last_error, answers, first_at, last_at, NULL
     FROM errors
          LEFT JOIN last_success USING (endpoint)
@@ -55,7 +55,7 @@ SELECT endpoint, extract(epoch FROM min(first_at))::bigint, extract(epoch FROM m
        reason = 'no_such_endpoint', (array_agg(coalesce(last_error, '') ORDER BY last_at DESC))[1]
   FROM failed GROUP BY endpoint, reason = 'no_such_endpoint'
 
--- name: deliveries_failed_tests
+-- name: requests_failed_tests
 -- The test events of the last day that got a 5xx response, by endpoint and error, until another test event of the same
 -- type is stored. One more column gives the type.
 SELECT endpoint, extract(epoch FROM min(first_at))::bigint, extract(epoch FROM max(last_at))::bigint, sum(deliveries),
@@ -68,10 +68,10 @@ SELECT endpoint, extract(epoch FROM min(first_at))::bigint, extract(epoch FROM m
  GROUP BY endpoint, reason, last_error
  ORDER BY max(last_at) DESC LIMIT 20
 
--- name: deliveries_rejected
+-- name: requests_rejected
 -- Anyone can cause a 4xx response, so this selects only those that probably went to the provider, by
--- endpoint. Three more columns give the latest reason, whether the deliveries were misrouted (404), and
--- whether that reason was already common while deliveries still succeeded.
+-- endpoint. Three more columns give the latest reason, whether the requests were misrouted (404), and
+-- whether that reason was already common while requests still succeeded.
 -- $threshold: the least number of rejections that is reported.
 counted AS (
   SELECT endpoint, hour, status, reason, last_error, answers, coalesce(first_at, last_at) AS first_at, last_at
@@ -126,20 +126,20 @@ SELECT DISTINCT ON (endpoint, misrouted)
  WHERE CASE
          -- The rest of its list verified, and the provider got a success, so one element is enough.
          WHEN reason = 'element_rejected' THEN true
-         -- Some deliveries succeed, as when one of two secrets is wrong: the rejections must be a large
+         -- Some requests succeed, as when one of two secrets is wrong: the rejections must be a large
          -- share, recent, and spread over the period.
          WHEN period IS NOT NULL
          THEN signed >= $threshold AND large_share AND interleaved
               AND last > now() - period / 4 AND last > first + period / 4
-         -- A misrouted delivery had a valid signature, so one is enough.
+         -- A misrouted request had a valid signature, so one is enough.
          WHEN misrouted THEN true
          WHEN signed >= $threshold THEN large_share OR last > greatest(first, accepted_at) + interval '1 minute'
-         -- Unsigned requests count if no delivery has succeeded, or if they go on for hours.
+         -- Unsigned requests count if no request has succeeded, or if they go on for hours.
          ELSE total >= $threshold AND accepted_at IS NULL OR total >= 3 * $threshold AND hours >= $threshold
        END
  ORDER BY endpoint, misrouted, total DESC
 
--- name: deliveries_filtered
+-- name: requests_filtered
 -- Events that an endpoint's livemode or account key excluded, and that no other endpoint applied,
 -- among the newest 5000 of 30 days. They suggest a wrong key if a test endpoint got a live event, or
 -- if an endpoint has excluded all of its events for a day or from the start.
