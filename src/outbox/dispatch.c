@@ -5,7 +5,6 @@
 #include "active_attempts.h"
 #include "common/clock.h"
 #include "common/jsonbuild.h"
-#include "common/jsontext.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "outbox/dispatch.sql.h"
@@ -18,7 +17,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 enum {
     ROUTING_SHARE = 10, /* while all sinks have work, routing takes a tenth of the time */
@@ -155,29 +153,24 @@ static void rewind_cursors(struct dispatcher *d)
         sink_claim_rewind(&d->active.claims[i]);
 }
 
-/* Tells the claims where to start among each sink's tenants. first: as dispatch_look returns it. */
-static void choose_first_tenants(struct dispatcher *d, const char *first)
+/* The columns of dispatch_look_sql after those of struct queue_outlook. */
+enum { UNROUTED = 2, UNPLACED, SINK, OF_RETRIES, SERVED };
+
+/* Tells the claims where to start among each sink's tenants. */
+static void choose_first_tenants(struct active_attempts *active, const struct db_rows *rows)
 {
-    static const char *const states[TIERS] = {
-        [TIER_UNTRIED] = "pending", [TIER_RETRIES] = "retrying"};
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        const struct conf_sink *sink = conf_sink(active->conf, db_value(rows, row, SINK));
+        enum tier tier = db_true(rows, row, OF_RETRIES) ? TIER_RETRIES : TIER_UNTRIED;
 
-    for (int i = 0; first != NULL && i < d->active.conf->sink_count; i++) {
-        for (enum tier tier = 0; tier < TIERS; tier++) {
-            char key[CONF_NAME_MAX + sizeof(" retrying")];
-            const char *tenant;
-
-            snprintf(key, sizeof(key), "%s %s", d->active.conf->sinks[i].name, states[tier]);
-            tenant = jsontext_member(first, key);
-            if (tenant != NULL) /* a JSON string, which needs no escapes for a tenant's name */
-                snprintf(d->active.claims[i].served[tier], sizeof(d->active.claims[i].served[tier]),
-                         "%.*s", (int)strcspn(tenant + 1, "\""), tenant + 1);
-        }
+        if (sink != NULL)
+            snprintf(active->claims[sink - active->conf->sinks].served[tier],
+                     sizeof(active->claims->served[tier]), "%s", db_value(rows, row, SERVED));
     }
 }
 
 static enum status dispatch_look(const struct queue *q, struct queue_outlook *outlook)
 {
-    enum { UNROUTED = 2, UNPLACED, FIRST_TENANTS };
     struct dispatcher *d = q->self;
     struct db_rows *rows;
     enum status status = queue_look_query(q->db, dispatch_look_sql, outlook, &rows);
@@ -185,7 +178,7 @@ static enum status dispatch_look(const struct queue *q, struct queue_outlook *ou
     if (status != ST_OK)
         return explain_denial(d, status);
     d->more_to_route = db_true(rows, 0, UNROUTED) || db_true(rows, 0, UNPLACED);
-    choose_first_tenants(d, db_value(rows, 0, FIRST_TENANTS));
+    choose_first_tenants(&d->active, rows);
     db_rows_free(rows);
     d->next_route = d->more_to_route ? 0 : clock_ms() + d->active.policy->poll_ms;
     outlook->due |= d->more_to_route || d->active.list != NULL;
