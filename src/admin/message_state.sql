@@ -30,19 +30,21 @@ CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN 'waiting' 
      WHEN isfinite(o.available_at) THEN 'failing' ELSE 'resting' END
 
 -- name: delivery_hold
--- A lateral relation of at most one row: why the delivery d is held, and until when. A hold changes no delivery, so it shows
--- in no state. d has the columns sink and endpoint; the endpoint is null unless it is a forward.
-(SELECT concat(subject, ' is ', how, CASE WHEN isfinite(until) THEN ' for another ' || date_trunc('second', until - now() + '0.999999 s')
-                                          ELSE ' until it is resumed' END, ': ' || detail) AS why, until
+-- A lateral relation of at most one row: why the delivery d is held, and whether until it is resumed or until a time. A hold changes
+-- no delivery, so it shows in no state. d has the columns sink and endpoint; the endpoint is null unless it is a forward.
+(SELECT concat(subject, ' is ', how, CASE WHEN until_resumed THEN ' until it is resumed'
+                                          ELSE ' for another ' || date_trunc('second', ends_at - now() + '0.999999 s') END,
+               ': ' || detail) AS why, until_resumed, CASE WHEN NOT until_resumed THEN ends_at END AS until
    FROM (SELECT CASE WHEN d.endpoint IS NULL THEN 'sink ' ELSE 'forward ' END || name,
                 CASE WHEN paused_at IS NOT NULL THEN 'paused' WHEN gone THEN 'gone' ELSE 'throttled' END,
-                CASE WHEN paused_at IS NOT NULL OR gone THEN 'infinity' ELSE throttled_until END,
+                -- Only an edit by hand can throttle a sink without end.
+                paused_at IS NOT NULL OR gone OR throttled_until = 'infinity', throttled_until,
                 CASE WHEN paused_at IS NOT NULL THEN pause_note ELSE error END
            FROM hookonce_sinks WHERE name IN (d.sink, d.sink || '/' || split_part(d.endpoint, '/', 2))
          UNION ALL
-         SELECT 'endpoint ' || endpoint, 'paused', 'infinity', note
-           FROM hookonce_pauses WHERE endpoint IN (d.endpoint, split_part(d.endpoint, '/', 1))) AS holds (subject, how, until, detail)
-  WHERE until > now() ORDER BY until DESC LIMIT 1)
+         SELECT 'endpoint ' || endpoint, 'paused', true, NULL, note FROM hookonce_pauses
+          WHERE endpoint IN (d.endpoint, split_part(d.endpoint, '/', 1))) AS holds (subject, how, until_resumed, ends_at, detail)
+  WHERE until_resumed OR ends_at > now() ORDER BY until_resumed DESC, until DESC LIMIT 1)
 
 -- name: attempted_deliveries
 -- with: filters
@@ -155,7 +157,8 @@ WITH deliveries AS (
   SELECT o.id, key, coalesce(d.sink, o.sink) AS sink, d.attempts, d.due, d.held,
          CASE WHEN d.sink IS NULL THEN o.last_error ELSE d.last_error END AS last_error, coalesce(d.state, o.state) AS state
     FROM :messages_with_state AS o LEFT JOIN LATERAL (
-         SELECT sink, attempts, CASE WHEN due_at IS NOT NULL THEN greatest(due_at, hold.until) END AS due, hold.why AS held, last_error, state
+         SELECT sink, attempts, CASE WHEN due_at IS NOT NULL AND hold.until_resumed IS NOT TRUE THEN greatest(due_at, hold.until) END AS due,
+                hold.why AS held, last_error, state
            FROM (SELECT *, CASE WHEN o.sink IS NOT NULL THEN o.source_endpoint END AS endpoint
                    FROM hookonce_queue_states WHERE message_id = o.id) AS d LEFT JOIN LATERAL :delivery_hold AS hold ON true
          UNION ALL SELECT unnest(delivered_to), NULL, NULL, NULL, NULL, 'published'

@@ -3,6 +3,11 @@
 -- import: admin/sql_parts.sql
 -- set: timeline filters $for_json
 
+-- name: attempt_scheduled
+-- A part: available_at is the time of a next attempt. It is infinity for a dead letter or a blocked forward, in
+-- webhook_inbox, hookonce_forwards and JSON output alike.
+(available_at <> 'infinity')
+
 -- name: timeline_from
 -- with: timeline
 -- The receipts i, each with the state e of its event and the time of its next attempt. OFFSET 0 plans the search for
@@ -11,9 +16,11 @@
        LATERAL (SELECT event.state, event.attempts, event.processed_at, event.last_error
                   FROM (SELECT i.*) AS w, LATERAL :event_of_receipt AS event OFFSET 0) AS e,
        LATERAL (SELECT least(CASE WHEN i.processed_at IS NULL AND e.state <> 'paused' THEN i.available_at END,
-                             coalesce(nullif(min(greatest(available_at, hold.until)), 'infinity'), min(available_at)))
+                             coalesce(min(greatest(available_at, hold.until)) FILTER (WHERE :attempt_scheduled AND hold.until_resumed IS NOT TRUE),
+                                      min(available_at)))
                   FROM hookonce_forwards AS d LEFT JOIN LATERAL :delivery_hold AS hold ON finished_at IS NULL
-                 WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS next (due)
+                 WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS next (due),
+       LATERAL (SELECT :attempt_scheduled FROM (SELECT due AS available_at) AS earliest) AS next_attempt (scheduled)
  ORDER BY received_at
 
 -- name: timeline_finished

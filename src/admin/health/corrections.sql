@@ -51,28 +51,28 @@ SELECT sink, floor(extract(epoch FROM min(since)))::bigint, extract(epoch FROM m
 :filters_recent, types AS MATERIALIZED (
   SELECT DISTINCT provider, event_type FROM recent
 ), bindings AS MATERIALIZED (
-  SELECT provider, pattern, max(removed_at) AS removed_at,
+  SELECT provider, pattern, bool_and(removed) AS removed, max(removed_at) AS removed_at,
          ARRAY(SELECT event_type FROM types AS t
                 WHERE t.provider = b.provider
                   AND (event_type = pattern OR right(pattern, 1) = '*' AND starts_with(event_type, left(pattern, -1)))) AS matched
-    FROM (SELECT provider, event_type, timestamptz 'infinity' FROM webhook_handlers
+    FROM (SELECT provider, event_type, false, NULL FROM webhook_handlers
            UNION ALL
-          TABLE hookonce_former_bindings) AS b (provider, pattern, removed_at)
+          SELECT provider, event_type, true, removed_at FROM hookonce_former_bindings) AS b (provider, pattern, removed, removed_at)
    GROUP BY 1, 2
 ), missed AS (
   SELECT section, provider, event_type, min(since) AS since, min(received_at) AS first, max(received_at) AS latest, count(*)
     FROM recent AS e
    WHERE outcome = 'ignored' AND last_error IS NULL AND NOT test
-     AND CASE WHEN (provider, event_type) IN (SELECT provider, unnest(matched) FROM bindings WHERE removed_at = 'infinity')
+     AND CASE WHEN (provider, event_type) IN (SELECT provider, unnest(matched) FROM bindings WHERE NOT removed)
               THEN (SELECT true FROM hookonce_filtering AS f
                      WHERE (f.provider, f.endpoint, f.event_id) = (e.provider, e.endpoint, e.event_id)) END
    GROUP BY 1, 2, 3
 )
 SELECT section, floor(extract(epoch FROM since))::bigint, extract(epoch FROM latest)::bigint, count, event_type,
-       b.provider, pattern, removed_at < 'infinity', b.provider = missed.provider
-  FROM missed JOIN bindings AS b ON matched = '{}' AND removed_at >= first
+       b.provider, pattern, removed, b.provider = missed.provider
+  FROM missed JOIN bindings AS b ON matched = '{}' AND (NOT removed OR removed_at >= first)
  WHERE EXISTS (SELECT FROM webhook_handlers)
- ORDER BY since, section, event_type, removed_at
+ ORDER BY since, section, event_type, CASE WHEN removed THEN removed_at END NULLS LAST
 
 -- name: corrections_filtered
 -- Events that an endpoint's livemode or account key excluded, and that no other endpoint applied, among the newest 5000
