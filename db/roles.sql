@@ -103,6 +103,7 @@ GRANT EXECUTE ON FUNCTION hookonce_queue_supersede(bigint[], timestamptz) TO :"r
 GRANT EXECUTE ON FUNCTION hookonce_queue_inherit(bigint[]) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_finish(bigint[], text, text, jsonb) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_review(bigint, text, text, text, integer) TO :"role";
+GRANT EXECUTE ON FUNCTION hookonce_queue_failed_itself(integer, integer) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_superseded(bigint, text, boolean) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_forward_time TO :"role";
 GRANT SELECT, INSERT, DELETE ON TABLE hookonce_attempts TO :"role";

@@ -1422,6 +1422,13 @@ BEGIN
     END IF;
 END $$;
 
+-- Whether the application itself reported the failure of a delivery's last attempt. An attempt whose dispatcher died
+-- has raised attempts past failed_attempt, and an operator's retry resets attempts to 0. PostgreSQL inlines the function.
+CREATE FUNCTION hookonce_queue_failed_itself(attempts integer, failed_attempt integer)
+RETURNS boolean LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT failed_attempt IS NOT NULL AND attempts IN (0, failed_attempt)
+$$;
+
 -- Opens a review of a delivery, or opens it again.
 CREATE FUNCTION hookonce_queue_review(message bigint, target text, why text, error text, attempts integer)
 RETURNS void LANGUAGE plpgsql AS $$
@@ -1978,7 +1985,7 @@ BEGIN
         -- A forward with a mark ends as it would at its next claim: delivered, with a review if the application reported an error.
         PERFORM hookonce_queue_review(message_id, sink, 'applied_with_error', last_error, attempts)
            FROM hookonce_queue
-          WHERE ending.applied AND message_id = ANY (ending.ids) AND failed_attempt IS NOT NULL AND attempts IN (0, failed_attempt);
+          WHERE ending.applied AND message_id = ANY (ending.ids) AND hookonce_queue_failed_itself(attempts, failed_attempt);
         PERFORM hookonce_queue_finish(ending.ids, ending.sink, CASE WHEN ending.applied THEN 'delivered' ELSE 'superseded' END);
         UPDATE webhook_reviews SET resolved_at = now(), note = 'superseded by a newer event'
          WHERE provider = 'outbox' AND endpoint IN ('', ending.sink) AND resolved_at IS NULL AND reason <> 'applied_with_error'

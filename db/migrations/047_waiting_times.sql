@@ -234,6 +234,11 @@ BEGIN
         DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL;
 END $$;
 
+CREATE FUNCTION hookonce_queue_failed_itself(attempts integer, failed_attempt integer)
+RETURNS boolean LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT failed_attempt IS NOT NULL AND attempts IN (0, failed_attempt)
+$$;
+
 -- For the roles that dispatch, in case PUBLIC may not call new functions.
 DO $$
 DECLARE
@@ -243,7 +248,7 @@ BEGIN
         SELECT DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END FROM pg_class, aclexplode(relacl)
          WHERE oid = 'hookonce_queue'::regclass AND privilege_type = 'DELETE' AND grantee <> relowner
     LOOP
-        EXECUTE format('GRANT EXECUTE ON FUNCTION hookonce_queue_review TO %s', dispatcher);
+        EXECUTE format('GRANT EXECUTE ON FUNCTION hookonce_queue_review, hookonce_queue_failed_itself TO %s', dispatcher);
     END LOOP;
 END $$;
 
@@ -269,7 +274,7 @@ BEGIN
         -- A forward with a mark ends as it would at its next claim: delivered, with a review if the application reported an error.
         PERFORM hookonce_queue_review(message_id, sink, 'applied_with_error', last_error, attempts)
            FROM hookonce_queue
-          WHERE ending.applied AND message_id = ANY (ending.ids) AND failed_attempt IS NOT NULL AND attempts IN (0, failed_attempt);
+          WHERE ending.applied AND message_id = ANY (ending.ids) AND hookonce_queue_failed_itself(attempts, failed_attempt);
         PERFORM hookonce_queue_finish(ending.ids, ending.sink, CASE WHEN ending.applied THEN 'delivered' ELSE 'superseded' END);
         UPDATE webhook_reviews SET resolved_at = now(), note = 'superseded by a newer event'
          WHERE provider = 'outbox' AND endpoint IN ('', ending.sink) AND resolved_at IS NULL AND reason <> 'applied_with_error'

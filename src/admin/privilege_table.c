@@ -64,6 +64,7 @@ const struct privilege privileges[] = {
      NULL},
     {"FUNCTION", "hookonce_queue_review(bigint, text, text, text, integer)", "EXECUTE",
      ROLE_OPERATOR, NULL},
+    {"FUNCTION", "hookonce_queue_failed_itself(integer, integer)", "EXECUTE", ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_superseded(bigint, text, boolean)", "EXECUTE", ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_forward_time", "EXECUTE", ROLE_OPERATOR, NULL},
 

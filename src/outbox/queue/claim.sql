@@ -121,9 +121,8 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
                                    'aggregate_type', aggregate_type, 'aggregate_id', aggregate_id, 'data', payload)::text END,
        message_id, attempts, extract(epoch FROM now() - nullif(first_sent_at, now()))::bigint, forward, sink,
        (date_part('epoch', due_at) * 1000000)::bigint,
-       -- The past. An attempt whose dispatcher died has left a gap in the numbers. An operator's retry restarts them,
-       -- and resets first_sent_at.
-       CASE WHEN failed_attempt IS NOT NULL AND attempts IN (1, failed_attempt + 1) THEN coalesce(last_error, 'failed') END,
+       -- The past, without the attempt that this claim has counted. An operator's retry resets first_sent_at.
+       CASE WHEN hookonce_queue_failed_itself(attempts - 1, failed_attempt) THEN coalesce(last_error, 'failed') END,
        (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), order_key IS NOT NULL, lost_token, early_retries,
        attempts > 1 OR last_error IS NOT NULL, tenant
   FROM leased, LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type, aggregate_id,
