@@ -286,7 +286,8 @@ class Backlog(hook.Case):
 
     def events(self, habit):
         first, second = ({"customer": harm_sites.Accounts.CUSTOMER, **data} for data in self.HABITS[habit][0])
-        return hook.event("evt_1", "customer.updated", {"slower_than": "evt_2", **first}), hook.event("evt_2", "customer.updated", second)
+        return (hook.event("evt_1", "customer.updated", {"slower_than": "evt_2", **first}),
+                hook.event("evt_2", "customer.updated", {"starts_after": "evt_1", **second}))
 
     def command(self, *args):
         run = subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)

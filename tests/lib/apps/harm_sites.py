@@ -15,13 +15,13 @@ import contextlib
 import os
 import pathlib
 import shutil
-import signal
 import sqlite3
 import subprocess
 import sys
 import tempfile
 
 import hook
+from receiver import Receiver
 
 SOURCES = pathlib.Path(hook.TESTS, "data/sites")
 PHP_LIBRARY = pathlib.Path(hook.BUILD, "sdk/examples/php")
@@ -136,28 +136,32 @@ class Django(Site):
 
 
 class Accounts(Site):
-    """A PHP site with several workers, whose route keeps a customer's account without locks and without once(). It has two habits:
+    """A PHP site whose route keeps a customer's account without locks and without once(). It has two habits:
 
         last write wins    it stores the status that the event has
         read, add, save    it reads the credits, and stores their sum with the event's
 
-    Before it writes, it spends up to api_seconds on an event that has "slower_than", which names the customer's next event."""
+    An event with "slower_than" spends up to api_seconds between its read and its write. One with "starts_after" lets the named event
+    read first. So two simultaneous events always overlap in the same way, whichever process starts faster."""
     CUSTOMER = "cus_1"
 
     def __init__(self, api_seconds):
-        self.port, self.dir = hook.free_port(), pathlib.Path(tempfile.mkdtemp(prefix="site", dir=os.environ.get("TEST_RUN_DIRECTORY")))
-        self.url = "http://127.0.0.1:%d/stripe" % self.port
+        self.dir = pathlib.Path(tempfile.mkdtemp(prefix="site", dir=os.environ.get("TEST_RUN_DIRECTORY")))
+        self.sql("CREATE TABLE reads (event_id TEXT)")
         self.sql("CREATE TABLE effects (event_id TEXT)")
         self.sql("CREATE TABLE accounts (customer TEXT, status TEXT, credits INTEGER)")
         self.sql("INSERT INTO accounts VALUES ('%s', 'new', 0)" % self.CUSTOMER)
-        env = hook.environment(SITE=str(self.dir), API_SECONDS=str(api_seconds), PHP_CLI_SERVER_WORKERS="4")
-        self.process = subprocess.Popen(["php", "-d", "display_errors=0", "-S", "127.0.0.1:%d" % self.port, SOURCES / "accounts.php"], env=env,
-                                        stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
-        hook.wait_for(self.listens, 60, "the site")
+        self.env = hook.environment(API_SECONDS=str(api_seconds))
+        self.server = Receiver(self.run_route)
+        self.server.probe_answer = lambda request: 405
+        self.port, self.url = self.server.server_port, self.server.url + "/stripe"
+
+    def run_route(self, request):
+        """Each request gets a process. In PHP's own server, one worker may accept both connections, and then serves them in turn."""
+        return 500 if subprocess.run(["php", SOURCES / "accounts.php"], input=request.body, cwd=self.dir, env=self.env).returncode else 200
 
     def stop(self):
-        os.killpg(self.process.pid, signal.SIGKILL)
-        super().stop()
+        self.server.close()
 
     def account(self):
         return self.sql("SELECT status, credits FROM accounts")[0]
