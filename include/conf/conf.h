@@ -338,6 +338,7 @@ void conf_free(struct conf *conf);
 int conf_retention(const struct conf *conf, enum conf_retained kind) MUST_CHECK;
 /* Returns whether a key sets that time. conf may be NULL. */
 bool conf_sets_retention(const struct conf *conf, enum conf_retained kind) MUST_CHECK;
+bool conf_sets_any_retention(const struct conf *conf) MUST_CHECK;
 /* Returns whether the configuration file, or a secret file that was read, has changed. */
 bool conf_changed(const struct conf *conf) MUST_CHECK;
 /* Returns whether every env:NAME that was resolved while loading has the same value for this

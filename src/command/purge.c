@@ -47,20 +47,23 @@ static enum status purge_check(struct command *c)
 }
 
 /* With --database, no configuration has been read. Its keys must count all the same, because the
- * defaults would remove what they keep. Returns NULL if there is no usable file. */
-static struct conf *load_own_conf(const struct command *c)
+ * defaults would remove what they keep. For the same reason, an invalid file is an error if it has
+ * such a key. The caller frees *conf, which is NULL if there is no file. */
+static enum status load_own_conf(const struct command *c, struct conf **conf)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
     const char *path = c->config != NULL ? c->config : found;
-    struct conf *conf = NULL;
+    enum status status;
 
     conf_find(&lookup, found);
-    if (access(path, F_OK) != 0 || conf_load(path, &lookup, &conf, error) == ST_OK)
-        return conf;
+    status = access(path, F_OK) == 0 ? conf_load(path, &lookup, conf, error) : ST_OK;
+    if (status == ST_OK)
+        return ST_OK;
+    if (status != ST_CONF || conf_sets_any_retention(*conf))
+        return cmd_fail(status, "%s", error);
     cmd_warn("using the default for each time that no option gives: %s", error);
-    conf_free(conf);
-    return NULL;
+    return ST_OK;
 }
 
 /* The health check learns from the audit log how long purge keeps payloads, so a time from a key is
@@ -77,11 +80,9 @@ static void log_key(struct actor *actor, enum conf_retained kind, int seconds)
 }
 
 /* Takes each time from its option, else from its key, else from the key's default. */
-static enum status choose_times(const struct command *c, struct purge *p, struct actor *actor)
+static enum status choose_times(const struct command *c, const struct conf *conf, struct purge *p,
+                                struct actor *actor)
 {
-    struct conf *own = c->conf == NULL ? load_own_conf(c) : NULL;
-    const struct conf *conf = c->conf != NULL ? c->conf : own;
-
     for (enum conf_retained kind = 0; kind < KEEP_KINDS; kind++) {
         p->seconds[kind] =
             c->value[kind] != NULL ? c->number[kind] / 1000 : conf_retention(conf, kind);
@@ -89,7 +90,6 @@ static enum status choose_times(const struct command *c, struct purge *p, struct
             log_key(actor, kind, conf_retention(conf, kind));
     }
     p->logs_options = c->value[KEEP_PAYLOADS] != NULL || conf_sets_retention(conf, KEEP_PAYLOADS);
-    conf_free(own);
     if (p->seconds[KEEP_PAYLOADS] > p->seconds[KEEP_RECEIPTS])
         return cmd_fail(ST_USAGE, "%s must be at least %s",
                         c->value[KEEP_RECEIPTS] != NULL ? "--keys" : "keep_receipts (or --keys)",
@@ -157,8 +157,12 @@ static enum status purge(struct command *c)
                       .context = &progress,
                       .index_progress = isatty(STDERR_FILENO) != 0 ? progress_of_index : NULL};
     struct actor *actor = cmd_actor(c, NULL);
-    enum status status = choose_times(c, &p, actor);
+    struct conf *own = NULL;
+    enum status status = c->conf == NULL ? load_own_conf(c, &own) : ST_OK;
 
+    if (status == ST_OK)
+        status = choose_times(c, c->conf != NULL ? c->conf : own, &p, actor);
+    conf_free(own);
     if (status != ST_OK)
         return status;
     if (c->dry_run) {

@@ -24,6 +24,15 @@ bool conf_sets_retention(const struct conf *conf, enum conf_retained kind)
     return conf != NULL && line_of(conf, kind) > 0;
 }
 
+bool conf_sets_any_retention(const struct conf *conf)
+{
+    for (enum conf_retained kind = 0; kind < KEEP_KINDS; kind++) {
+        if (conf_sets_retention(conf, kind))
+            return true;
+    }
+    return false;
+}
+
 void conf_check_retention(struct conf_reader *r)
 {
     const struct conf *conf = r->target.conf;

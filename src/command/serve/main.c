@@ -139,15 +139,6 @@ static enum status configure(const struct command *c, struct serve *s, struct bu
     return s->is_private ? database_find(&s->state, &s->database) : ST_OK;
 }
 
-static bool sets_any_retention(const struct conf *conf)
-{
-    for (enum conf_retained kind = 0; kind < KEEP_KINDS; kind++) {
-        if (conf_sets_retention(conf, kind))
-            return true;
-    }
-    return false;
-}
-
 /* Another database than the private one may have its own retention, so it is purged only on
  * request: by --purge, or by a key such as keep_payloads. */
 static enum status plan_purge(struct serve *s, const char *given)
@@ -155,7 +146,7 @@ static enum status plan_purge(struct serve *s, const char *given)
     char *rest = s->purge_options, *word;
     int count = 2;
 
-    if (given == NULL && !s->is_private && !sets_any_retention(s->conf))
+    if (given == NULL && !s->is_private && !conf_sets_any_retention(s->conf))
         return ST_OK;
     s->purge = (struct process){.argv = {s->hookonce, "purge"}};
     if (snprintf(rest, CONF_PATH_MAX, "%s", given != NULL ? given : "") >= CONF_PATH_MAX)

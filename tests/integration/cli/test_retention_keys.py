@@ -73,6 +73,15 @@ class RetentionKeys(Forward):
         self.assertEqual((run.returncode, self.left()), (0, {40: False}))
         self.assertIn("using the default for each time that no option gives", run.stderr)
 
+    def test_an_invalid_file_does_not_shorten_them(self):
+        self.configure(STRIPE)
+        self.store(40)
+        for top in "nonsense = 1\nkeep_payloads = 90d\n", "keep_payloads = ninety days\n":
+            self.configure(top + STRIPE)
+            run = self.operator("purge", "--database", self.db.url, env=hook.environment())
+            self.assertEqual((run.returncode, self.left()), (3, {40: True}))
+            self.assertIn(top.split()[0], run.stderr)
+
     def test_each_site_has_its_own(self):
         self.configure("keep_payloads = 90d\n" + STRIPE)
         self.store(40, 100)
