@@ -36,8 +36,6 @@ int retry_schedule_length(const char *schedule) MUST_CHECK;
 bool retry_follows(const struct retry *retry, int code) MUST_CHECK;
 /* Returns a value as the key retry_signature spells it. */
 const char *retry_signature_name(enum retry_signature signature);
-/* Appends a window as the configuration spells it: "1d 4h", "none", "unknown". */
-void retry_window_text(int window, struct buf *out);
 /* Appends a summary, such as "retries for 12h, only after 429 timeout". */
 void retry_describe(const struct retry *retry, struct buf *out);
 

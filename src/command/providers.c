@@ -55,9 +55,9 @@ static void describe_defaults(const struct conf_endpoint *e, struct buf *out)
 {
     buf_format(out, "mode = %s", conf_mode_name(e->mode));
     buf_text(out, e->policy.tolerance > 0 ? ", tolerance = " : "");
-    retry_window_text(e->policy.tolerance, out);
+    conf_time_text(e->policy.tolerance, out);
     buf_text(out, e->duplicate_window > 0 ? ", duplicate_window = " : "");
-    retry_window_text(e->duplicate_window, out);
+    conf_time_text(e->duplicate_window, out);
     buf_format(out, "; %d during a database outage without a spool", conf_failure_code(e, 503));
 }
 

@@ -73,7 +73,7 @@ static void log_key(struct actor *actor, enum conf_retained kind, int seconds)
     struct buf text;
 
     buf_init(&text, 64);
-    retry_window_text(seconds, &text);
+    conf_time_text(seconds, &text);
     if (!buf_failed(&text) && seconds != KEEP_FOREVER)
         actor_append(actor, options[kind].name, text.data);
     buf_release(&text);

@@ -372,14 +372,28 @@ static void show_text(const struct conf_key *key, const char *text, struct buf *
     buf_format(out, "%s%s%s", mark, text, mark);
 }
 
+void conf_time_text(int seconds, struct buf *out)
+{
+    static const struct {
+        char name;
+        int seconds;
+    } units[] = {{'d', 86400}, {'h', 3600}, {'m', 60}, {'s', 1}};
+
+    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
+        int count = seconds / units[i].seconds;
+
+        seconds %= units[i].seconds;
+        if (count > 0)
+            buf_format(out, "%d%c%s", count, units[i].name, seconds > 0 ? " " : "");
+    }
+}
+
 static void show_retention(int seconds, struct buf *out)
 {
     if (seconds == KEEP_FOREVER)
         buf_text(out, "forever");
-    else if (seconds * 1000L % DAY_MS == 0)
-        buf_format(out, "%ldd", seconds * 1000L / DAY_MS);
     else
-        buf_format(out, "%ds", seconds);
+        conf_time_text(seconds, out);
 }
 
 void conf_show(const struct conf_key *key, const struct conf_target *t, struct buf *out)

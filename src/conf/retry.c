@@ -86,22 +86,12 @@ bool retry_follows(const struct retry *retry, int code)
     return text_has_word(retry->on, exact) || text_has_word(retry->on, class);
 }
 
-void retry_window_text(int window, struct buf *out)
+static void window_text(int window, struct buf *out)
 {
-    static const struct {
-        char name;
-        int seconds;
-    } units[] = {{'d', 86400}, {'h', 3600}, {'m', 60}, {'s', 1}};
-
     if (window < 0)
         buf_text(out, window == RETRY_NONE ? "none" : "unknown");
-    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-        int count = window / units[i].seconds;
-
-        window %= units[i].seconds;
-        if (count > 0)
-            buf_format(out, "%d%c%s", count, units[i].name, window > 0 ? " " : "");
-    }
+    else
+        conf_time_text(window, out);
 }
 
 void retry_describe(const struct retry *retry, struct buf *out)
@@ -111,7 +101,7 @@ void retry_describe(const struct retry *retry, struct buf *out)
         return;
     }
     buf_text(out, retry->window > 0 ? "retries for " : "retry window ");
-    retry_window_text(retry->window, out);
+    window_text(retry->window, out);
     if (retry->schedule != NULL)
         buf_format(out, " (delays: %s)", retry->schedule);
     if (is_list(retry->on))
@@ -138,7 +128,7 @@ static const char *set_window(struct conf_target *t, const char *value)
 
 static void show_window(const struct conf_target *t, struct buf *out)
 {
-    retry_window_text(t->endpoint->retry.window, out);
+    window_text(t->endpoint->retry.window, out);
 }
 
 static const char *check_schedule(const char *value)
