@@ -3,6 +3,7 @@
 
 #include "cli/cmd.h"
 #include "cli/installed.h"
+#include "common/text.h"
 #include "service.h"
 
 #include <stdio.h>
@@ -14,11 +15,12 @@ static const struct shipped_file {
     const char *source, *path, *purpose;
     int mode;
     const char *before, *after; /* what surrounds the user's name */
+    bool for_shell;             /* a shell reads the name */
 } files[] = {
     {"hookonce.init", SETUP_INIT_SCRIPT, "which runs hookonce under spawn-fcgi", 0755,
-     "export HOOKONCE_USER=", "\n"},
+     "export HOOKONCE_USER=", "\n", true},
     {"hookonce.cron", SETUP_CRON_FILE, "for retries, alerts and the nightly purge", 0644, "*  ",
-     "  "},
+     "  ", false},
 };
 
 static const struct {
@@ -64,18 +66,25 @@ bool setup_lacks_packages(const struct setup *s, char names[SETUP_PACKAGES_MAX])
 /* Copies a shipped file, with the programs' user in place of hookonce. */
 static enum status copy(const struct setup *s, const struct shipped_file *file)
 {
-    char source[CONF_PATH_MAX], from[USER_NAME_MAX + 32], to[USER_NAME_MAX + 32];
-    struct buf text;
+    char source[CONF_PATH_MAX], from[USER_NAME_MAX + 32];
+    struct buf text, to;
     enum status status;
 
     (void)installed_file(SNIPPET_EXAMPLES, file->source, source); /* cmd_read reports a failure */
     snprintf(from, sizeof(from), "%shookonce%s", file->before, file->after);
-    snprintf(to, sizeof(to), "%s%s%s", file->before, s->user, file->after);
+    buf_init(&to, CONF_PATH_MAX);
+    buf_text(&to, file->before);
+    if (file->for_shell)
+        text_shell_word(&to, s->user);
+    else
+        buf_text(&to, s->user);
+    buf_text(&to, file->after);
     status = cmd_read(source, &text);
     if (status == ST_OK)
-        status = snippet_edit(&text, from, to, source);
+        status = buf_failed(&to) ? ST_NOMEM : snippet_edit(&text, from, to.data, source);
     if (status == ST_OK)
         status = setup_write(s, file->path, &text, file->mode);
+    buf_release(&to);
     buf_release(&text);
     return status;
 }

@@ -38,9 +38,9 @@ class Server(hook.Case):
         del self.host.env["STATE_DIRECTORY"]
         self.host.run(PREPARE)
 
-    def set_up(self, options="", code=0):
-        return self.host.run("hookonce setup --yes --server none --user www-data --endpoint billing --secret env:SECRET --database '%s' %s"
-                             % (self.db.url.replace("user=postgres", ""), options), code)
+    def set_up(self, options="", code=0, user="www-data"):
+        return self.host.run("hookonce setup --yes --server none --user %s --endpoint billing --secret env:SECRET --database '%s' %s"
+                             % (user, self.db.url.replace("user=postgres", ""), options), code)
 
     def existing(self):
         return self.host.run("ls %s 2>/dev/null" % FILES, code=None).split()
@@ -58,6 +58,12 @@ class Setup(Server):
         self.assertRegex(self.set_up("--start --dry-run"), "exists +/etc/cron.d/hookonce")
         self.set_up()
         self.assertNotIn("purge", self.host.run("cat /etc/cron.d/hookonce"))
+
+    def test_the_init_script_quotes_the_user(self):
+        self.host.run("echo 'shop$1:x:4321:4321::/nonexistent:/bin/sh' >>/etc/passwd; echo 'shop:x:4321:' >>/etc/group")
+        self.addCleanup(self.db.sql, 'DO $$ BEGIN DROP OWNED BY "shop$1"; DROP ROLE "shop$1"; EXCEPTION WHEN undefined_object THEN END $$')
+        self.set_up(user="'shop$1'")
+        self.assertEqual(self.host.run('eval "$(grep ^export /etc/init.d/hookonce)"; echo "$HOOKONCE_USER"'), "shop$1\n")
 
     def test_an_existing_installation_gets_no_purge_unasked(self):
         self.set_up()
