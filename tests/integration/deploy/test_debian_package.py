@@ -114,6 +114,13 @@ class Upgraded(unittest.TestCase):
         """The schema version, and the owner of the newest table."""
         return db.sql("SELECT max(version), (SELECT tableowner FROM pg_tables WHERE tablename = 'hookonce_unsettled') FROM hookonce_versions")[0]
 
+    def test_the_cron_jobs_stop_while_the_package_is_removed(self):
+        self.stand_in("cron.d/hookonce", "# edited")
+        remove = "mount -t tmpfs tmpfs /usr/local/bin; %s; sh hookonce.postrm remove; ls /etc/cron.d >&2;"
+        self.assertEqual(self.upgrade(remove % "true"), "hookonce.removed\n")
+        self.assertIn("# edited", (self.etc / "cron.d/hookonce").read_text())
+        self.assertEqual(self.upgrade(remove % "touch /usr/local/bin/hookonce"), "hookonce\n")
+
     def test_it_migrates_as_the_owner(self):
         for owner, schema in ("postgres", ""), ("postgres", "hooks"), ("nobody", ""):
             with self.subTest(owner, schema=schema):
