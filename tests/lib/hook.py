@@ -165,6 +165,9 @@ class Database:
         """Ends this session and waits for the others to end: a backend reports its statistics when it exits."""
         self.session.close()
         wait_for(lambda: self.count("pg_stat_activity", "datname = current_database() AND backend_type = 'client backend'") == 1)
+        self.wait_for_statistics()
+
+    def wait_for_statistics(self):
         if int(self.one("SHOW server_version_num")) < 150000:
             time.sleep(0.6)  # the statistics collector's file may be 500 ms old
 

@@ -31,6 +31,7 @@ class Costs(dispatch_case.Dispatch):
     def reads(self, table):
         """Rows and index entries read so far. A backend reports them when it exits."""
         hook.wait_for(lambda: self.db.count("pg_stat_activity", "datname = current_database() AND application_name ~ '^hookonce'") == 0)
+        self.db.wait_for_statistics()
         return int(self.db.one("SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = t.relid)"
                                " FROM pg_stat_user_tables AS t WHERE relname = '%s'" % table))
 
