@@ -4,11 +4,14 @@
 
 #include "admin/audit.h"
 #include "admin/selection.h"
+#include "admin/states.h"
 #include "admin/view.h"
 #include "conf/conf.h"
 
-#define CAUSE_HELP     "only this cause (see hookonce causes) or error text"
-#define RECEIPT_STATES "waiting, working, failing, resting, processed, ignored, paused"
+#define CAUSE_HELP "only this cause (see hookonce causes) or error text"
+#define RECEIPT_STATES                                                                             \
+    STATE_PENDING ", " STATE_RUNNING ", " STATE_RETRYING ", " STATE_DEAD                           \
+                  ", processed, ignored, paused"
 
 #define EVENTS_SECOND   INT64_C(1000000) /* times here are microseconds since 1970 */
 #define EVENTS_TIME_MAX 64

@@ -9,10 +9,12 @@
 #include "admin/view.h"
 #include "conf/conf.h"
 
-#define MESSAGE_STATES        "waiting, sending, failing, resting, behind, published, ignored, skipped"
-#define MESSAGE_STATES_UNSENT "waiting sending " STATES_FAILED " behind"
+#define MESSAGE_STATES                                                                             \
+    STATE_PENDING ", sending, " STATE_RETRYING ", " STATE_DEAD ", " STATE_BLOCKED                  \
+                  ", " STATE_DELIVERED ", ignored, skipped"
+#define MESSAGE_STATES_UNSENT STATE_PENDING " sending " STATES_FAILED " " STATE_BLOCKED
 /* The states that outbox replay takes. Pending and blocked messages will be sent in any case. */
-#define MESSAGE_STATES_RESENT STATES_FAILED " published"
+#define MESSAGE_STATES_RESENT STATES_FAILED " " STATE_DELIVERED
 /* For one sink, it also takes what the sink has missed, and so fills a new one. */
 #define MESSAGE_STATES_RESENT_TO_SINK MESSAGE_STATES_RESENT " ignored"
 

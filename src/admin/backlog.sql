@@ -13,7 +13,7 @@ WITH unsent AS MATERIALIZED (
          CASE WHEN NOT queued THEN delivered_to || skipped_sinks END AS finished_sinks, CASE WHEN NOT queued THEN replay_sinks END AS replay_sinks,
          48 - width_bucket(created_at, ARRAY(SELECT generate_series(now() - interval '48 hours', now() - interval '1 hour', '1 hour'))) AS ago,
          count(*), min(id) AS first, max(id) AS newest, min(waits_since) AS since, max(waits_since) AS latest,
-         sum(hashtextextended(id::text, 0)) FILTER (WHERE state = 'resting' OR last_error IS NOT NULL) AS fingerprint,
+         sum(hashtextextended(id::text, 0)) FILTER (WHERE state = STATE_DEAD OR last_error IS NOT NULL) AS fingerprint,
          array_agg(id) FILTER (WHERE forward) AS ids, array_agg(:event_hash) FILTER (WHERE forward) AS events
     FROM hookonce_unsent WHERE $tenant::text IS NULL OR endpoint = $tenant
    GROUP BY 17, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16
@@ -21,22 +21,22 @@ WITH unsent AS MATERIALIZED (
   SELECT state, test, routing <> 0 AS lost, forward, sum(count) AS count, min(since) AS since, max(latest) AS latest
     FROM unsent WHERE leads GROUP BY 1, 2, 3, 4
 ), by_error AS (
-  SELECT CASE WHEN forward THEN sink END AS sink, event_type, last_error, test, bool_or(state = 'resting') AS dead, sum(count) AS count,
+  SELECT CASE WHEN forward THEN sink END AS sink, event_type, last_error, test, bool_or(state = STATE_DEAD) AS dead, sum(count) AS count,
          min(since) AS since, max(latest) AS latest, max(newest) AS newest, sum(fingerprint) AS fingerprint
-    FROM unsent WHERE leads AND (state = 'resting' OR event_state = 'failing' AND last_error IS NOT NULL AND NOT withheld)
+    FROM unsent WHERE leads AND (state = STATE_DEAD OR event_state = STATE_RETRYING AND last_error IS NOT NULL AND NOT withheld)
    GROUP BY 1, 2, 3, 4
 ), by_sink AS (
   SELECT unnest(coalesce(replay_sinks, ARRAY[sink])) AS sink, aggregate_type, array_to_string(finished_sinks, ' ') AS finished_sinks,
          CASE WHEN NOT queued THEN event_type END AS event_type, sum(count) AS count,
-         sum(count) FILTER (WHERE event_state = 'failing') AS failing, sum(count) FILTER (WHERE state = 'resting') AS dead,
-         min(since) FILTER (WHERE state NOT IN ('resting', 'behind')) AS since
+         sum(count) FILTER (WHERE event_state = STATE_RETRYING) AS retrying, sum(count) FILTER (WHERE state = STATE_DEAD) AS dead,
+         min(since) FILTER (WHERE state NOT IN (STATE_DEAD, STATE_BLOCKED)) AS since
     FROM unsent WHERE routing IS NULL GROUP BY unsent.sink, replay_sinks, 2, 3, 4
 ), by_routing AS (
   SELECT sink, withheld, sum(count) AS count, min(since) AS since, max(latest) AS latest
     FROM unsent WHERE queued AND NOT forward AND NOT test GROUP BY 1, 2
 ), by_endpoint AS (
   SELECT provider, endpoint, sink, test, event_state AS state, sum(count) AS count, min(first) AS first, min(since) AS since,
-         max(latest) AS latest, min(since) FILTER (WHERE state NOT IN ('resting', 'behind')) AS sendable_since,
+         max(latest) AS latest, min(since) FILTER (WHERE state NOT IN (STATE_DEAD, STATE_BLOCKED)) AS sendable_since,
          array_agg(ARRAY[ago, count]) AS hours
     FROM unsent WHERE forward GROUP BY 1, 2, 3, 4, 5
 ), work AS MATERIALIZED (
@@ -72,7 +72,7 @@ SELECT jsonb_strip_nulls(jsonb_build_object(
 -- with: backlog
 -- A part: the number of messages in each state, and since when the first and the last have waited. lost: they are
 -- marked as routed, but are in no queue.
-(SELECT *, state NOT IN ('resting', 'behind') AS sendable
+(SELECT *, state NOT IN (STATE_DEAD, STATE_BLOCKED) AS sendable
    FROM jsonb_to_recordset($totals::jsonb -> 'messages')
         AS totals (state text, test boolean, lost boolean, forward boolean, count bigint, since timestamptz, latest timestamptz))
 
@@ -89,7 +89,7 @@ SELECT jsonb_strip_nulls(jsonb_build_object(
 -- A part: the deliveries by sink. since is the creation of the oldest that can be sent. For most messages that are not
 -- routed yet, only the configuration can tell the sink, from the three columns after it.
 (SELECT * FROM jsonb_to_recordset($totals::jsonb -> 'sinks')
-               AS totals (sink text, aggregate_type text, event_type text, finished_sinks text, count bigint, failing bigint,
+               AS totals (sink text, aggregate_type text, event_type text, finished_sinks text, count bigint, retrying bigint,
                           dead bigint, since timestamptz))
 
 -- name: backlog_routed
@@ -116,4 +116,4 @@ SELECT jsonb_strip_nulls(jsonb_build_object(
 -- name: backlog_blocks_real
 -- with: backlog
 -- A part: a real message is blocked. Test messages then count as real, because one of them may be what blocks it.
-EXISTS (SELECT FROM :backlog_messages AS blocked WHERE state = 'behind' AND NOT test)
+EXISTS (SELECT FROM :backlog_messages AS blocked WHERE state = STATE_BLOCKED AND NOT test)

@@ -3,7 +3,7 @@
 -- event; test_backlog.py compares the two.
 
 -- name: states_worst_first
-('{resting,paused,failing,working,waiting}'::text[])
+(ARRAY[STATE_DEAD, 'paused', STATE_RETRYING, STATE_RUNNING, STATE_PENDING])
 
 -- name: receipt_columns
 -- The columns of webhook_inbox that :event_of_receipt needs. The monitor role may read them.

@@ -74,7 +74,7 @@ WITH matching AS NOT MATERIALIZED (
            WHERE NOT $takes_delivered AND $ids IS NULL AND finished_at IS NULL) AS forwards
 ), with_event_state AS (
   SELECT *, bool_or(unprocessed OR finished_at IS NULL) OVER event AS unfinished,
-         bool_or(state IN ('failing', 'resting')) OVER event AS failed, key IN (SELECT unnest((SELECT $keys::text[]))) AS qualifies,
+         bool_or(state IN (STATE_RETRYING, STATE_DEAD)) OVER event AS failed, key IN (SELECT unnest((SELECT $keys::text[]))) AS qualifies,
          :states_worst_first[least(min(array_position(:states_worst_first, state)) OVER event,
                                    array_position(:states_worst_first, receipt_state))] AS event_state
     FROM candidates WINDOW event AS (PARTITION BY key)
@@ -82,14 +82,14 @@ WITH matching AS NOT MATERIALIZED (
   -- An action on failures takes only the events that list shows for its states, whatever the states of their parts.
   SELECT key FROM with_event_state
    WHERE $takes_failed AND NOT $takes_delivered AND ($ids IS NULL OR $states IS NOT NULL)
-     AND event_state <> ALL (string_to_array(coalesce($states, 'failing resting'), ' '))
+     AND event_state <> ALL (coalesce(string_to_array($states, ' '), ARRAY[STATE_RETRYING, STATE_DEAD]))
 ), wanted AS (
   SELECT id, key, state = 'processed' AS replayed, :message_superseded AS superseded FROM with_event_state
    WHERE (key IN (TABLE unlisted)) IS NOT TRUE AND redacted IS NOT TRUE AND ($is_skip OR NOT sending)
      AND CASE WHEN state = 'processed' THEN $takes_delivered AND NOT unfinished AND $cause IS NULL
               WHEN state = 'ignored' THEN $takes_skipped
               WHEN $is_skip AND receipt_state = 'paused' AND qualifies THEN true
-              WHEN state IN ('failing', 'resting')
+              WHEN state IN (STATE_RETRYING, STATE_DEAD)
               THEN $takes_failed AND has_cause AND ($states IS NULL OR state = ANY (string_to_array($states, ' ')))
               ELSE $is_skip AND (failed OR qualifies) AND $states IS NULL AND $cause IS NULL END
 ), chosen AS (
@@ -163,7 +163,7 @@ WITH chosen AS (
    WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) AND redacted IS NOT TRUE
      AND CASE state WHEN 'processed' THEN id IN (SELECT unnest((SELECT $replays::bigint[])))
                     WHEN 'ignored' THEN $takes_skipped
-                    ELSE $is_skip OR state IN ('failing', 'resting') AND NOT sending END
+                    ELSE $is_skip OR state IN (STATE_RETRYING, STATE_DEAD) AND NOT sending END
 ), resolved AS (
   UPDATE webhook_reviews SET resolved_at = now(), note = 'replayed'
    WHERE provider = 'outbox' AND reason = 'applied_with_error' AND resolved_at IS NULL

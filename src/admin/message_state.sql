@@ -22,12 +22,12 @@ coalesce(redacted, :message_finished AND payload = '{}', false)
 -- name: finished_state
 -- The state of a finished message.
 CASE WHEN skipped_at IS NOT NULL THEN 'skipped'
-     WHEN delivered_to IS NULL THEN 'ignored' ELSE 'published' END
+     WHEN delivered_to IS NULL THEN 'ignored' ELSE STATE_DELIVERED END
 
 -- name: unqueued_state
 -- The state of an unfinished message o that is in no queue, as in hookonce_unsent.
-CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN 'waiting' ELSE 'behind' END
-     WHEN isfinite(o.available_at) THEN 'failing' ELSE 'resting' END
+CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN STATE_PENDING ELSE STATE_BLOCKED END
+     WHEN isfinite(o.available_at) THEN STATE_RETRYING ELSE STATE_DEAD END
 
 -- name: delivery_hold
 -- A lateral relation of at most one row: why the delivery d is held, and whether until it is resumed or until a time. A hold changes
@@ -49,18 +49,20 @@ CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN 'waiting' 
 -- name: attempted_deliveries
 -- with: filters
 -- A relation of the deliveries that can match a filter for the states or a cause, unless it asks for those that wait.
+-- It reads the table, not a view, so the arrays have the values that are stored there.
 (SELECT message_id FROM hookonce_queue
   WHERE (attempts > 0 OR last_error IS NOT NULL)
-    AND state = ANY (CASE WHEN $states = 'resting' THEN '{dead}'::text[]
-                          WHEN $states IN ('working', 'sending', 'paused') THEN '{sending}'
-                          WHEN $states = 'failing' THEN '{sending,retrying,withheld}'
+    AND state = ANY (CASE WHEN $states = STATE_DEAD THEN '{dead}'::text[]
+                          WHEN $states IN (STATE_RUNNING, 'sending', 'paused') THEN '{sending}'
+                          WHEN $states = STATE_RETRYING THEN '{sending,retrying,withheld}'
                           ELSE '{new,blocked,pending,sending,retrying,dead,withheld}' END))
 
 -- name: attempted_few
 -- with: filters
 -- Returns 1 if the filter for the states and the cause matches only :attempted_deliveries, and those are so few
 -- that looking each up costs less than a pass over the queue.
-SELECT CASE WHEN $cause::text IS NOT NULL OR string_to_array($states, ' ') <@ '{resting,failing,working,sending,paused}'
+SELECT CASE WHEN $cause::text IS NOT NULL
+                 OR string_to_array($states, ' ') <@ ARRAY[STATE_DEAD, STATE_RETRYING, STATE_RUNNING, 'sending', 'paused']
             THEN (SELECT (count(*) < 1000)::integer FROM (SELECT FROM :attempted_deliveries AS d LIMIT 1000) AS first)
             ELSE 0 END
 
@@ -133,10 +135,10 @@ WITH messages AS NOT MATERIALIZED (
          source_provider, source_endpoint, source_event_id, :message_key AS key,
          :message_redacted AS redacted, true AS maybe_unsent,
          published_at, coalesce(d.attempts, 0) AS attempts, CASE WHEN outcome IS NULL THEN d.last_error END AS last_error,
-         coalesce(outcome, d.state, 'waiting') AS state
+         coalesce(outcome, d.state, STATE_PENDING) AS state
     FROM (SELECT * FROM :message_rows AS o WHERE coalesce(sink = $sink, true) ORDER BY id) AS o
          CROSS JOIN LATERAL (
-           SELECT CASE WHEN $sink = ANY (delivered_to) THEN 'published'
+           SELECT CASE WHEN $sink = ANY (delivered_to) THEN STATE_DELIVERED
                        WHEN $sink = ANY (skipped_sinks) THEN 'skipped'
                        WHEN published_at IS NOT NULL AND skipped_at IS NOT NULL THEN 'skipped'
                        WHEN published_at IS NOT NULL OR $sink <> ALL (replay_sinks) THEN 'ignored' END) AS finished (outcome)
@@ -161,7 +163,7 @@ WITH deliveries AS (
                 hold.why AS held, last_error, state
            FROM (SELECT *, CASE WHEN o.sink IS NOT NULL THEN o.source_endpoint END AS endpoint
                    FROM hookonce_queue_states WHERE message_id = o.id) AS d LEFT JOIN LATERAL :delivery_hold AS hold ON true
-         UNION ALL SELECT unnest(delivered_to), NULL, NULL, NULL, NULL, 'published'
+         UNION ALL SELECT unnest(delivered_to), NULL, NULL, NULL, NULL, STATE_DELIVERED
          UNION ALL SELECT unnest(skipped_sinks), NULL, NULL, NULL, NULL, 'skipped') AS d ON true
    WHERE idempotency_key = ANY (string_to_array($ids, E'\n'))
       OR idempotency_key IS NULL AND o.id = ANY (ARRAY(SELECT substring(key FROM '^outbox:([0-9]{1,18})$')::bigint

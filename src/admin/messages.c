@@ -4,6 +4,7 @@
 #include "admin/message_state.sql.h"
 #include "admin/messages.sql.h"
 #include "admin/sql_parts.sql.h"
+#include "admin/states.h"
 #include "common/jsonbuild.h"
 #include "common/text.h"
 #include "conf/tenant.h"
@@ -22,13 +23,13 @@ static const struct action {
                             "state <> 'sending' AND NOT redacted AND NOT :message_superseded"},
     [MESSAGES_SKIP] = {.default_states = MESSAGE_STATES_UNSENT,
                        .audit_verb = "skipped",
-                       .eligible = "state NOT IN ('published', 'skipped')"},
+                       .eligible = "state NOT IN ('" STATE_DELIVERED "', 'skipped')"},
 };
 
 bool messages_resends(const struct message_filter *filter)
 {
     return filter->states != NULL &&
-           (text_has_word(filter->states, "published") ||
+           (text_has_word(filter->states, STATE_DELIVERED) ||
             text_has_word(filter->states, "skipped") || text_has_word(filter->states, "ignored"));
 }
 

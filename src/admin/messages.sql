@@ -13,8 +13,9 @@
 (($ids IS NULL OR key = ANY (string_to_array($ids, E'\n')))
  AND :type_filter
  AND state = ANY (string_to_array(coalesce($states, $default_states), ' '))
- AND (published_at IS NULL OR string_to_array($states, ' ') && '{published,ignored,skipped}')
- AND (published_at IS NOT NULL OR $sink IS NOT NULL OR $states IS NULL OR NOT string_to_array($states, ' ') <@ '{published,ignored,skipped}')
+ AND (published_at IS NULL OR string_to_array($states, ' ') && ARRAY[STATE_DELIVERED, 'ignored', 'skipped'])
+ AND (published_at IS NOT NULL OR $sink IS NOT NULL OR $states IS NULL
+      OR NOT string_to_array($states, ' ') <@ ARRAY[STATE_DELIVERED, 'ignored', 'skipped'])
  AND (maybe_unsent OR coalesce($states, '') NOT IN ('ignored', 'skipped'))
  AND ($older = 0 OR created_at < now() - make_interval(secs => $older))
  AND ($period IS NULL
@@ -73,7 +74,7 @@ SELECT DISTINCT provider, endpoint, event_id, now(), current_setting('hookonce.a
 -- The pairs of aggregate type and event type that a sink may take. A forward names its sink itself.
 SELECT DISTINCT aggregate_type, event_type FROM :message_rows AS o
  WHERE sink IS NULL
-   AND (published_at IS NULL OR string_to_array($states, ' ') && '{published,ignored,skipped}')
+   AND (published_at IS NULL OR string_to_array($states, ' ') && ARRAY[STATE_DELIVERED, 'ignored', 'skipped'])
 
 -- name: messages_from
 -- with: message_list

@@ -29,7 +29,7 @@ SELECT count(*) FROM paused
 WITH touched AS (
   UPDATE webhook_inbox SET available_at = available_at
    WHERE ctid = ANY (ARRAY(SELECT ctid FROM webhook_inbox
-                            WHERE :under_endpoint AND processed_at IS NULL AND :receipt_state NOT IN ('paused', 'resting')
+                            WHERE :under_endpoint AND processed_at IS NULL AND :receipt_state NOT IN ('paused', STATE_DEAD)
                             ORDER BY available_at LIMIT 2000 FOR NO KEY UPDATE SKIP LOCKED))
   RETURNING :receipt_held AS held
 )

@@ -66,8 +66,8 @@ SELECT receipts.*,
                        count(*) FILTER (WHERE processed_at < keys AND NOT forwarding AND (NOT dead_forward OR received_at < dead_letters)),
                        count(*) FILTER (WHERE received_at < dead_letters AND NOT forwarding
                                           AND CASE WHEN processed_at IS NULL THEN :receipt_dead ELSE dead_forward END)
-                  FROM (SELECT *, key IN (SELECT unnest(ARRAY(SELECT key FROM unsent WHERE state <> 'resting'))) AS forwarding,
-                               key IN (SELECT unnest(ARRAY(SELECT key FROM unsent WHERE state = 'resting'))) AS dead_forward
+                  FROM (SELECT *, key IN (SELECT unnest(ARRAY(SELECT key FROM unsent WHERE state <> STATE_DEAD))) AS forwarding,
+                               key IN (SELECT unnest(ARRAY(SELECT key FROM unsent WHERE state = STATE_DEAD))) AS dead_forward
                           FROM (SELECT *, concat_ws(' ', provider, endpoint, event_id) AS key FROM webhook_inbox) AS keyed) AS w) AS receipts
 
 

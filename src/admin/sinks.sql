@@ -2,7 +2,7 @@
 
 -- name: sinks_backlog
 -- with: backlog
-SELECT aggregate_type, event_type, coalesce(finished_sinks, ''), count, failing, dead,
+SELECT aggregate_type, event_type, coalesce(finished_sinks, ''), count, retrying, dead,
        greatest(extract(epoch FROM now() - since), 0)::bigint, sink
   FROM :backlog_sinks AS totals
 

@@ -31,13 +31,17 @@ coalesce(sum(hashtextextended(key::text, 0)), 0)::text
       ORDER BY provider, endpoint LIMIT 1) AS next
  ) SELECT * FROM pairs)
 
+-- name: failure_of_test
+-- This row of webhook_failures is about a test event. The result is null for an open failure of a real event.
+(resolved_at = '-infinity')
+
 -- name: open_failures
 -- A relation of the events that failed or were misrouted, and are not stored, including test events. It narrows the view
 -- webhook_open_failures by the rule for id = delivery that failed_events_settle (stats/response_counts_db.sql) explains.
 (SELECT provider, endpoint, event_id, event_type, reason, last_error, first_at, last_at, deliveries,
         resolved_at IS NOT NULL AS test
    FROM webhook_failures AS f
-  WHERE (resolved_at IS NULL OR resolved_at = '-infinity')
+  WHERE (resolved_at IS NULL OR :failure_of_test)
     AND NOT EXISTS (SELECT FROM webhook_inbox AS w
                      WHERE (w.provider, w.endpoint, w.event_id) = (f.provider, f.endpoint, f.event_id))
     AND (right(event_id, 1) <> '*' OR (SELECT true FROM webhook_inbox AS w
@@ -55,10 +59,10 @@ hookonce_receipt_state(processed_at, outcome, available_at, attempts, last_error
 -- name: receipt_failed
 -- The receipt is dead-lettered, or waits for its next attempt after a failure. Here and in the next two parts, the
 -- conditions before the state only select a range of the index of unprocessed receipts.
-(processed_at IS NULL AND :receipt_state IN ('failing', 'resting'))
+(processed_at IS NULL AND :receipt_state IN (STATE_RETRYING, STATE_DEAD))
 
 -- name: receipt_dead
-(processed_at IS NULL AND available_at = 'infinity' AND :receipt_state = 'resting')
+(processed_at IS NULL AND available_at = 'infinity' AND :receipt_state = STATE_DEAD)
 
 -- name: receipt_held
 (processed_at IS NULL AND available_at > now() AND :receipt_state = 'paused')

@@ -11,15 +11,15 @@
 static const struct {
     const char *name, *label, *aliases;
 } states[] = {
-    {"waiting", "pending", ""},
-    {"working", "running", "processing"},
+    {STATE_PENDING, "pending", ""},
+    {STATE_RUNNING, "running", "processing"},
     {"sending", "sending", "running"},
-    {"failing", "retrying", "failed"},
-    {"resting", "dead-lettered", "dead, dead-letter, parked"},
+    {STATE_RETRYING, "retrying", "failed"},
+    {STATE_DEAD, "dead-lettered", "dead, dead-letter, parked"},
     {"paused", "paused", "held"},
-    {"behind", "blocked", ""},
+    {STATE_BLOCKED, "blocked", ""},
     {"processed", "processed", "done"},
-    {"published", "delivered", "sent"},
+    {STATE_DELIVERED, "delivered", "sent"},
     {"ignored", "ignored", "skipped"},
 };
 

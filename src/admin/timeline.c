@@ -2,6 +2,7 @@
 
 #include "admin/attempts.h"
 #include "admin/events.h"
+#include "admin/states.h"
 #include "admin/timeline.sql.h"
 #include "admin/variants.h"
 #include "admin/variants.sql.h"
@@ -24,7 +25,7 @@ static const struct view_column columns[] = {
     {"last_delivery_at", "last_delivery", "last seen", VIEW_TIME},
     {"e.attempts", "attempts", "attempts", VIEW_NUMBER},
     {"due", "next_attempt", NULL, VIEW_TIME},
-    {"CASE WHEN NOT scheduled AND e.state = 'resting' THEN 'none: dead-lettered'\n"
+    {"CASE WHEN NOT scheduled AND e.state = '" STATE_DEAD "' THEN 'none: dead-lettered'\n"
      "     WHEN e.state = 'paused' THEN 'when the endpoint is resumed'\n"
      "     WHEN due <= now() AND i.processed_at IS NOT NULL AND :event_hold IS NOT NULL THEN NULL\n"
      "     ELSE to_char(due AT TIME ZONE 'UTC', :iso_time_format) END",

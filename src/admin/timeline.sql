@@ -126,12 +126,12 @@ CASE WHEN $for_json OR sink <> split_part(i.endpoint, '/', 1) THEN sink ELSE 'th
     FROM failures ORDER BY message_id, subject, series, attempt DESC
 ), standing AS (
   -- The time and the step of each message's current state. The review of a dead letter also tells when it last failed.
-  SELECT id, state = 'behind' AS blocked, due_at, CASE WHEN :message_finished THEN published_at ELSE coalesce(failed_at, created_at) END AS at,
-         CASE WHEN :message_finished OR state = 'resting' AND failed_at IS NOT NULL THEN 5 ELSE 7 END AS step
+  SELECT id, state = STATE_BLOCKED AS blocked, due_at, CASE WHEN :message_finished THEN published_at ELSE coalesce(failed_at, created_at) END AS at,
+         CASE WHEN :message_finished OR state = STATE_DEAD AND failed_at IS NOT NULL THEN 5 ELSE 7 END AS step
     FROM messages AS m LEFT JOIN LATERAL (SELECT greatest(
            (SELECT max(at + duration_ms * interval '1 millisecond') FROM attempts WHERE message_id = m.id),
            (SELECT max(created_at) FROM webhook_reviews
-             WHERE state = 'resting' AND provider = 'outbox' AND event_id = m.key
+             WHERE state = STATE_DEAD AND provider = 'outbox' AND event_id = m.key
                AND endpoint = ANY (ARRAY(SELECT sink FROM hookonce_queue WHERE message_id = m.id) || ''::text)))
           WHERE published_at IS NULL) AS unsent (failed_at) ON true
 )
@@ -158,7 +158,7 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
                CASE state
                  WHEN 'skipped' THEN format('message %s skipped%s', event_type,
                                             ' after delivery to ' || array_to_string(delivered_to, ', '))
-                 WHEN 'published' THEN format(CASE WHEN $for_json THEN '%s has %s'
+                 WHEN STATE_DELIVERED THEN format(CASE WHEN $for_json THEN '%s has %s'
                                                    ELSE '%s received %s' END, array_to_string(delivered_to, ', '), event_type)
                  WHEN 'ignored' THEN format(CASE WHEN $for_json THEN 'no sink takes %s'
                                                  ELSE 'message %s has no destination' END, event_type)
@@ -177,7 +177,7 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
                format(CASE WHEN $for_json THEN 'forward to %s delivered' ELSE 'delivered to %s' END, receiver) || ', attempt ' || attempt
           FROM replayed WHERE receiver IS NOT NULL
         UNION ALL
-        SELECT delivered_at, 5, 'published',
+        SELECT delivered_at, 5, STATE_DELIVERED,
                format(CASE WHEN $for_json THEN '%s has %s' ELSE '%s received %s' END, string_agg(sink, ', ' ORDER BY lease_token), event_type)
           FROM replayed WHERE receiver IS NULL GROUP BY message_id, delivered_at, event_type
         UNION ALL
@@ -191,8 +191,8 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
         SELECT at, step, state,
                concat(CASE WHEN state = 'processed' AND NOT $for_json THEN 'delivered to ' ELSE 'forward to ' END, receiver,
                       CASE state WHEN 'processed' THEN CASE WHEN $for_json THEN ' delivered' END WHEN 'ignored' THEN ' skipped'
-                                 WHEN 'working' THEN ' is being sent' WHEN 'resting' THEN ' is dead-lettered'
-                                 WHEN 'failing' THEN CASE WHEN $for_json THEN ' is failing' ELSE ' is retrying' END
+                                 WHEN STATE_RUNNING THEN ' is being sent' WHEN STATE_DEAD THEN ' is dead-lettered'
+                                 WHEN STATE_RETRYING THEN CASE WHEN $for_json THEN ' is failing' ELSE ' is retrying' END
                                  ELSE CASE WHEN blocked THEN ' is blocked by an earlier event'
                                            WHEN $for_json THEN ' is waiting'
                                            WHEN due_at > now() THEN ' is delayed' ELSE ' is pending' END END,

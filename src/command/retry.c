@@ -1,4 +1,5 @@
 #include "admin/events.h"
+#include "admin/states.h"
 #include "change_events.h"
 #include "common/text.h"
 
@@ -24,8 +25,8 @@ static const char *why_not(const char *state)
     static const struct {
         const char *state, *why;
     } rows[] = {
-        {"waiting", ": pending events are already queued"},
-        {"working", ": running events are retried automatically if their worker fails"},
+        {STATE_PENDING, ": pending events are already queued"},
+        {STATE_RUNNING, ": running events are retried automatically if their worker fails"},
         {"paused", ": see hookonce resume"},
         {"processed", ": see --processed"},
         {"ignored", ": see --ignored"},

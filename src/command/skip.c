@@ -1,11 +1,12 @@
 #include "admin/events.h"
+#include "admin/states.h"
 #include "change_events.h"
 
 static const struct cmd_option options[] = {
     [ENDPOINT] = {"endpoint", "NAME", "only this endpoint"},
     [TYPE] = {"type", "TYPE", "only this event type; may contain *: 'invoice.*'"},
     [STATE] = {"state", "STATE", "only these states (default: retrying, dead-lettered)", CMD_WORD,
-               .words = "failing, resting, paused, ignored"},
+               .words = STATE_RETRYING ", " STATE_DEAD ", paused, ignored"},
     [CAUSE] = {"cause", "CAUSE", CAUSE_HELP},
     [NOTE] = {"note", "TEXT", "the reason, for the audit log (required)"},
     [HANDLER_ONLY] = {"handler-only", NULL, "leave the events' forwards unchanged"},

@@ -4,6 +4,7 @@
 #include "admin/forward_status.h"
 #include "admin/messages.h"
 #include "admin/sinks.h"
+#include "admin/states.h"
 #include "common/text.h"
 #include "endpoints.h"
 #include "html.h"
@@ -209,8 +210,8 @@ static void add_filters(struct page *p)
 
 static void add_messages(struct page *p, const struct db_rows *rows)
 {
-    static const char *const tabs[][2] = {{"", "Unsent"}, {"failing"}, {"resting"},
-                                          {"published"},  {"skipped"}, {"ignored"}};
+    static const char *const tabs[][2] = {{"", "Unsent"},    {STATE_RETRYING}, {STATE_DEAD},
+                                          {STATE_DELIVERED}, {"skipped"},      {"ignored"}};
     const int count =
         (int)ARRAY_LEN(tabs) - conf_only_forwards(p->conf); /* no forward is ignored */
 

@@ -2,6 +2,7 @@
 #include "routes.h"
 
 #include "admin/reviews.h"
+#include "admin/states.h"
 #include "admin/variants.h"
 #include "html.h"
 #include "review_kinds.h"
@@ -23,7 +24,7 @@ static void add_summary(struct page *p, const struct review_filter *group, int64
     html_element(&p->html, "small", kind.explanation);
     ui_row_actions(&p->html);
     if (kind.choices == CHOICES_EVENT)
-        page_link_button(p, "events?state=resting&amp;endpoint", group->endpoint,
+        page_link_button(p, "events?state=" STATE_DEAD "&amp;endpoint", group->endpoint,
                          "View dead letters");
     if (group->limit == SAMPLE_ROWS && count > SAMPLE_ROWS) {
         const char *const values[][2] = {

@@ -1,6 +1,7 @@
 #include "table.h"
 
 #include "admin/messages.h"
+#include "admin/states.h"
 #include "common/text.h"
 #include "html.h"
 #include "ui.h"
@@ -116,7 +117,7 @@ bool table_has_state(const struct view *view, const struct db_rows *rows, const 
 /* Returns whether a row's error still matters. */
 static bool row_is_open(const struct view *view, const struct db_rows *rows, int row)
 {
-    return !row_has_state(view, rows, row, "processed ignored published");
+    return !row_has_state(view, rows, row, "processed ignored " STATE_DELIVERED);
 }
 
 /* Returns whether a value stands for the row's source event: the id of a message or of what a

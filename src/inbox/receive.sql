@@ -54,14 +54,14 @@ WITH hookonce_bindings AS (TABLE webhook_handlers)
     SELECT n, event_id, older_id, event_type, payload, raw_body, account, livemode, request,
            handler, shared_transaction, type_for_handler,
            CASE WHEN action = 'park' THEN 'parked'
-                WHEN action = 'fail' THEN 'failing'
+                WHEN action = 'fail' THEN 'retrying'
                 WHEN action = 'ignore' THEN 'ignored'
                 -- Any other action has a reason only if the event needs a function: its handler in C
                 -- cannot read it, or its function was unbound after a failure.
                 WHEN handler IS NULL AND reason IS NOT NULL THEN 'parked'
-                WHEN action = 'queue' THEN 'waiting'
+                WHEN action = 'queue' THEN 'pending'
                 WHEN handler IS NULL AND NOT has_c_handler THEN 'ignored'
-                WHEN action = 'queue if handled' THEN 'waiting'
+                WHEN action = 'queue if handled' THEN 'pending'
                 -- The action is 'apply'. If the function must not run in this transaction, the state
                 -- is null and the event is left out.
                 WHEN handler IS NULL OR $functions = 'any' OR $functions = 'shared' AND shared_transaction
@@ -100,7 +100,7 @@ WITH hookonce_bindings AS (TABLE webhook_handlers)
            CASE WHEN state = ANY ('{processed,ignored}') THEN state END,
            CASE WHEN state = ANY ('{processed,ignored}') THEN now() END,
            CASE WHEN state = 'parked' THEN 'infinity' ELSE due_at END,
-           CASE WHEN state = 'failing' THEN 1 ELSE 0 END,
+           CASE WHEN state = 'retrying' THEN 1 ELSE 0 END,
            last_error,
            coalesce(request,
                -- begin: receive_list_request
@@ -225,9 +225,9 @@ WITH hookonce_bindings AS (TABLE webhook_handlers)
        SET outcome = CASE WHEN state = ANY ('{processed,ignored}') THEN state END,
            processed_at = CASE WHEN state = ANY ('{processed,ignored}') THEN now() END,
            available_at = CASE state WHEN 'parked' THEN 'infinity'
-                                     WHEN 'failing' THEN due_at
+                                     WHEN 'retrying' THEN due_at
                                      ELSE w.available_at END,
-           attempts = w.attempts + CASE WHEN state = 'failing' THEN 1 ELSE 0 END,
+           attempts = w.attempts + CASE WHEN state = 'retrying' THEN 1 ELSE 0 END,
            last_error = e.last_error
       FROM hookonce_event AS e
      WHERE (w.provider, w.endpoint, w.event_id) = ($provider, $endpoint, $event_id[1])

@@ -65,6 +65,7 @@ RETIRED_IDIOMS = {
     r'strncmp\(%s,\s*"[0-9A-Z]{5} "' % ARGUMENT: "db_failed_with",
     r'buf_(text|format)\(%s,\s*"[^\n]*\\":' % ARGUMENT: "jsonbuild.h",
 }
+RELEASED_STATES = re.compile(r"(?<=['{,])(waiting|working|failing|resting|behind|published)(?=['},])")  # retired in queries
 RELEASED_NAMES = re.compile(r'webhook_answers|010_answers|"(answers|rests|unsaid|deed)"')  # may be quoted in a comment
 STORED = {'"given back"'}  # C literals that are released values in the database
 FILES = ("README.md", "src/**/*.[ch]", "include/**/*.h", "src/**/*.sql", "src/**/*.md", "src/man/*", "tests/README.md",
@@ -105,6 +106,9 @@ def find(kind, passage):
 
 def findings(path, text):
     """Yields what is retired in a file as (offset, text, replacement)."""
+    if path.suffix == ".sql" and path.is_relative_to(ROOT / "src/admin"):
+        for match in RELEASED_STATES.finditer(text):
+            yield match.start(), match[0], "a constant of admin/states.h"
     for kind, offset, passage in passages(path, text):
         for match, term in find(kind, passage):
             yield offset + match.start(), re.sub(WORD_GAP, " ", match[0]), term

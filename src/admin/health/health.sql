@@ -28,11 +28,11 @@ SELECT inbox.*, hour.*,
        unsent.*, unrouted.*, workers.*,
        (SELECT running FROM webhook_worker_status WHERE queue = 'messages')
   FROM (SELECT count(*) AS unprocessed,
-               count(*) FILTER (WHERE state = 'resting') AS dead,
-               count(*) FILTER (WHERE state = 'resting' AND (test OR event_type = 'hookonce.selftest')) AS test_dead,
-               extract(epoch FROM now() - min(least(received_at, now())) FILTER (WHERE state NOT IN ('resting', 'paused')))::bigint
+               count(*) FILTER (WHERE state = STATE_DEAD) AS dead,
+               count(*) FILTER (WHERE state = STATE_DEAD AND (test OR event_type = 'hookonce.selftest')) AS test_dead,
+               extract(epoch FROM now() - min(least(received_at, now())) FILTER (WHERE state NOT IN (STATE_DEAD, 'paused')))::bigint
                  AS oldest_seconds,
-               count(*) FILTER (WHERE state = 'failing') AS failing,
+               count(*) FILTER (WHERE state = STATE_RETRYING) AS retrying,
                count(*) FILTER (WHERE due) AS due,
                extract(epoch FROM now() - min(least(available_at, now())) FILTER (WHERE due))::bigint AS due_seconds
           FROM webhook_inbox,
@@ -45,8 +45,8 @@ SELECT inbox.*, hour.*,
 
        -- A site need not run a dispatcher, so messages count as late only once one has taken a lease.
        -- Newer servers return null to a role that may not read the sequence.
-       (SELECT sum(count) AS waiting,
-               sum(count) FILTER (WHERE state = 'resting') AS dead,
+       (SELECT sum(count) AS messages,
+               sum(count) FILTER (WHERE state = STATE_DEAD) AS dead,
                extract(epoch FROM now() - min(least(since, now())) FILTER (
                  WHERE sendable
                    AND (SELECT pg_sequence_last_value('outbox_lease_tokens') > 0
@@ -69,7 +69,7 @@ SELECT inbox.*, hour.*,
 -- The outbox without test traffic, which must not raise findings: the dead letters, the age of the
 -- oldest message that can be sent, and the messages that match no sink. Only a thousand of those are examined for tests.
 SELECT *
-  FROM (SELECT sum(count) FILTER (WHERE state = 'resting') AS dead,
+  FROM (SELECT sum(count) FILTER (WHERE state = STATE_DEAD) AS dead,
                extract(epoch FROM now() - min(least(since, now())) FILTER (WHERE sendable))::bigint AS seconds
           FROM :backlog_messages AS m WHERE NOT test OR :backlog_blocks_real) AS unsent,
        (SELECT (SELECT count(*) FROM outbox WHERE :message_unrouted) - count(*) FILTER (WHERE test)
@@ -114,7 +114,7 @@ SELECT event_type, count(*), sum(deliveries - 1)
 -- The oldest pending event is usually that of the first forward, but a backfill or a spool may have queued an older one
 -- later. That takes a look-up for each forward, so in a large backlog only a thousand are examined.
 WITH states AS MATERIALIZED (
-  SELECT *, state NOT IN ('resting', 'paused') AS pending FROM :backlog_events AS totals
+  SELECT *, state NOT IN (STATE_DEAD, 'paused') AS pending FROM :backlog_events AS totals
 ), first AS MATERIALIZED (
   SELECT id, (SELECT received_at FROM webhook_inbox WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id))
     FROM hookonce_forwards AS f WHERE id = (SELECT min(first) FROM states WHERE pending)
@@ -129,10 +129,10 @@ WITH states AS MATERIALIZED (
 SELECT coalesce(sum(count) FILTER (WHERE pending), 0),
        extract(epoch FROM now() - least(now(), min(received_at) FILTER (WHERE pending), (SELECT received_at FROM first),
          (SELECT w.received_at FROM older AS w, LATERAL :event_of_receipt AS e
-           WHERE state NOT IN ('resting', 'paused') ORDER BY 1 LIMIT 1)))::bigint,
-       coalesce(sum(count) FILTER (WHERE state = 'failing'), 0),
+           WHERE state NOT IN (STATE_DEAD, 'paused') ORDER BY 1 LIMIT 1)))::bigint,
+       coalesce(sum(count) FILTER (WHERE state = STATE_RETRYING), 0),
        coalesce(sum(count) FILTER (WHERE state = 'paused'), 0),
-       coalesce(sum(count) FILTER (WHERE state = 'resting'), 0)
+       coalesce(sum(count) FILTER (WHERE state = STATE_DEAD), 0)
   FROM states
 
 -- name: health_traffic
@@ -167,10 +167,10 @@ WITH receipts AS (
     FROM hours GROUP BY 1, 2
 ), backlog AS (
   SELECT CASE WHEN endpoint = $tenant THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
-         provider, coalesce(sum(count) FILTER (WHERE state <> 'resting'), 0) AS waiting,
-         coalesce(sum(count) FILTER (WHERE state = 'resting'), 0) AS dead
+         provider, coalesce(sum(count) FILTER (WHERE state <> STATE_DEAD), 0) AS pending,
+         coalesce(sum(count) FILTER (WHERE state = STATE_DEAD), 0) AS dead
     FROM :backlog_events AS totals GROUP BY 1, 2
 )
-SELECT endpoint, provider, events, repeats, waiting, dead, bars
+SELECT endpoint, provider, events, repeats, pending, dead, bars
   FROM days FULL JOIN backlog USING (endpoint, provider)
  ORDER BY endpoint, provider

@@ -17,7 +17,7 @@ WITH unprocessed AS (
 )
 SELECT coalesce(max(n), 0), endpoint, state
   FROM (SELECT DISTINCT split_part(endpoint, '/', 1) FROM :stored_endpoints AS e) AS sections (endpoint)
-       CROSS JOIN unnest('{waiting,working,failing,resting,paused}'::text[]) AS state
+       CROSS JOIN unnest(ARRAY[STATE_PENDING, STATE_RUNNING, STATE_RETRYING, STATE_DEAD, 'paused']) AS state
        LEFT JOIN unprocessed USING (endpoint, state)
  GROUP BY 2, 3 ORDER BY 2, 3
 

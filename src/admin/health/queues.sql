@@ -82,7 +82,7 @@ SELECT endpoint, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::
                min(created_at) AS since, max(created_at) AS latest, count(*)
           FROM webhook_reviews WHERE resolved_at IS NULL AND provider <> 'sink' GROUP BY 1, 2, 3) AS r
  WHERE CASE WHEN of_message AND reason <> 'applied_with_error'
-            THEN NOT $for_tenant AND NOT EXISTS (SELECT FROM :backlog_messages AS m WHERE state = 'resting')
+            THEN NOT $for_tenant AND NOT EXISTS (SELECT FROM :backlog_messages AS m WHERE state = STATE_DEAD)
             WHEN reason IN ('parked', 'attempts_exhausted')
             THEN endpoint NOT IN (SELECT DISTINCT endpoint FROM webhook_inbox WHERE :receipt_dead)
             ELSE true END
