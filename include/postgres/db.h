@@ -146,7 +146,7 @@ int db_backend_pid(const struct db *db);
  * prepared, so sql must stay unchanged for the process's life. ST_OK: the server said COMMIT.
  * Otherwise nothing was written, or, after ST_DB_LOST and ST_DB_TIMEOUT, the outcome is unknown.
  * After ST_OK *rows must be freed, and a trial's transaction is open: db_query can inspect it, and
- * db_roll_back must follow. */
+ * db_roll_back must follow. If rows is NULL, the result is discarded. */
 enum status db_transaction(struct db *db, const struct db_limits *limits, const char *sql,
                            const struct db_params *params, struct db_rows **rows) MUST_CHECK;
 
@@ -169,9 +169,8 @@ enum status db_transactions(struct db *db, const struct db_limits *limits,
                             const struct db_statement *statements, int count, bool shares_commit,
                             struct db_rows **rows, int *committed) MUST_CHECK;
 
-/* Opens a transaction in which db_query and db_script work, until db_commit or db_roll_back. */
+/* Opens a transaction in which db_query and db_script work, until db_end or db_roll_back. */
 enum status db_begin(struct db *db, const struct db_limits *limits) MUST_CHECK;
-enum status db_commit(struct db *db) MUST_CHECK;
 
 /* Rolls back an open transaction, or closes the session when ROLLBACK fails. The failure stays. */
 void db_roll_back(struct db *db);
@@ -179,7 +178,7 @@ void db_roll_back(struct db *db);
 enum status db_end(struct db *db, enum status status) MUST_CHECK;
 
 /* Runs one statement with fixed output formats, unprepared: in the open transaction, or in a new
- * one whose time limit is the deadline. sql need not outlive the call. */
+ * one whose time limit is the deadline. sql need not outlive the call. rows may be NULL. */
 enum status db_query(struct db *db, const char *sql, const struct db_params *params,
                      struct db_rows **rows) MUST_CHECK;
 /* Runs a statement whose one value is a count. */

@@ -99,16 +99,12 @@ static enum status find_end(struct db *db, const struct events_filter *remaining
 
 static enum status open_cursor(const struct scan *scan, const struct events_filter *period)
 {
-    struct db_rows *rows = NULL;
-    enum status status =
-        db_query(scan->db, scan->declare.data,
-                 PARAMS(export, .filters = EVENTS_FILTERS(period), .word = TEXT(scan->query->word),
-                        .anywhere = TEXT(scan->pattern.anywhere.data),
-                        .delimited = TEXT(scan->pattern.delimited.data)),
-                 &rows);
-
-    db_rows_free(rows);
-    return status;
+    return db_query(scan->db, scan->declare.data,
+                    PARAMS(export, .filters = EVENTS_FILTERS(period),
+                           .word = TEXT(scan->query->word),
+                           .anywhere = TEXT(scan->pattern.anywhere.data),
+                           .delimited = TEXT(scan->pattern.delimited.data)),
+                    NULL);
 }
 
 static enum status visit_row(struct scan *scan, const struct db_rows *rows, int row)

@@ -148,12 +148,10 @@ static const char first_lock_sql[] =
 
 static enum status migrate_all(struct db *db, struct repair *repair, int *count)
 {
-    struct db_rows *rows;
-    enum status status = db_query(db, lock_sql, NULL, &rows);
+    enum status status = db_query(db, lock_sql, NULL, NULL);
 
     if (status != ST_OK)
         return status;
-    db_rows_free(rows);
     status = create_schema(db);
     if (status == ST_OK)
         status = inspect(db, repair, repair_run);

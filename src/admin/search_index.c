@@ -97,15 +97,13 @@ static enum status rebuild_period(struct db *db, const struct db_rows *periods, 
 {
     bool has_addresses = db_true(periods, row, HAS_ADDRESSES);
     struct db_params params = {0};
-    struct db_rows *rows = NULL;
     enum status status = begin_writing(db);
 
     db_text(&params, db_value(periods, row, SINCE));
     db_text(&params, db_value(periods, row, UNTIL));
     db_bool(&params, has_addresses);
     if (status == ST_OK)
-        status = db_query(db, remove_period_sql, &params, &rows);
-    db_rows_free(rows);
+        status = db_query(db, remove_period_sql, &params, NULL);
     return db_end(db, status == ST_OK ? add_period(db, periods, row, has_addresses) : status);
 }
 

@@ -238,7 +238,6 @@ static const char report_sql[] =
 void receipt_key_report_missing(struct db *db, const struct receipt *receipt)
 {
     struct db_params params = {0};
-    struct db_rows *rows;
 
     db_text(&params, receipt->provider);
     db_text(&params, receipt->endpoint);
@@ -247,8 +246,7 @@ void receipt_key_report_missing(struct db *db, const struct receipt *receipt)
                          ? "events without a usable id are stored under their digest"
                          : "events without a usable type are stored as " EVENT_TYPE_UNKNOWN);
     db_text(&params, "check the endpoint's id and type keys against this event");
-    if (db_transaction(db, &inbox_limits, report_sql, &params, &rows) != ST_OK)
+    if (db_transaction(db, &inbox_limits, report_sql, &params, NULL) != ST_OK)
         log_say("endpoint %s: cannot open the review for an event without an id or type: %s",
                 receipt->endpoint, db_error(db));
-    db_rows_free(rows);
 }

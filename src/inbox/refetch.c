@@ -17,13 +17,11 @@ static enum status receive(struct db *db, const struct conf_endpoint *endpoint,
                                             .request = request},
                                 .action = ACTION_QUEUE};
     struct statement statement = {0};
-    struct db_rows *rows = NULL;
     struct db_statement bound;
     enum status status = statement_of_one(&statement, &item, &bound);
 
     if (status == ST_OK)
-        status = db_query(db, bound.sql, bound.params, &rows);
-    db_rows_free(rows);
+        status = db_query(db, bound.sql, bound.params, NULL);
     statement_release(&statement);
     return status;
 }

@@ -255,8 +255,11 @@ enum status db_transaction(struct db *db, const struct db_limits *limits, const 
                            const struct db_params *params, struct db_rows **rows)
 {
     const struct db_statement one = {sql, params};
+    struct db_rows *unwanted = NULL;
+    enum status status = db_batch(db, limits, &one, 1, rows != NULL ? rows : &unwanted);
 
-    return db_batch(db, limits, &one, 1, rows);
+    db_rows_free(unwanted);
+    return status;
 }
 
 static enum status begin_once(struct db *db, const struct db_limits *limits)
@@ -284,7 +287,7 @@ enum status db_begin(struct db *db, const struct db_limits *limits)
     return status;
 }
 
-enum status db_commit(struct db *db)
+static enum status commit(struct db *db)
 {
     struct round_trip t = {0};
 
@@ -307,7 +310,7 @@ void db_roll_back(struct db *db)
 enum status db_end(struct db *db, enum status status)
 {
     if (status == ST_OK)
-        status = db_commit(db);
+        status = commit(db);
     if (status != ST_OK)
         db_roll_back(db);
     return status;
@@ -324,7 +327,8 @@ enum status db_query(struct db *db, const char *sql, const struct db_params *par
     struct batch b = {&none, both, results, ARRAY_LEN(both), .shares_commit = true};
     enum status status;
 
-    *rows = NULL;
+    if (rows != NULL)
+        *rows = NULL;
     if (db->conn == NULL)
         return ST_DB_LOST;
     if (db->pq->PQtransactionStatus(db->conn) != PQTRANS_IDLE) {
@@ -333,7 +337,10 @@ enum status db_query(struct db *db, const char *sql, const struct db_params *par
     }
     status = transact(db, &b);
     db_rows_free(results[0]);
-    *rows = results[1];
+    if (rows != NULL)
+        *rows = results[1];
+    else
+        db_rows_free(results[1]);
     return status;
 }
 
@@ -350,12 +357,11 @@ enum status db_count(struct db *db, const char *sql, const struct db_params *par
 
 enum status db_require_current_schema(struct db *db)
 {
-    int64_t one;
     enum status status;
 
     if (gate_require_current(db) == ST_OK)
         return ST_OK;
     db_recheck_schema(db);
-    status = db_count(db, "SELECT 1", NULL, &one);
+    status = db_query(db, "SELECT 1", NULL, NULL);
     return status == ST_OK ? gate_require_current(db) : status;
 }

@@ -190,12 +190,10 @@ static enum status queue_sweep(const struct queue *q, struct queue_state *state,
 static enum status queue_probe(const struct queue *q)
 {
     static const struct db_limits limits = {.statement_ms = 5000, .lock_ms = 2000};
-    struct db_rows *rows = NULL;
     enum status status = ready(q, CLAIM_MS);
 
     if (status == ST_OK)
-        status = db_transaction(q->db, &limits, q->kind->probe_sql, NULL, &rows);
-    db_rows_free(rows);
+        status = db_transaction(q->db, &limits, q->kind->probe_sql, NULL, NULL);
     return status;
 }
 

@@ -187,15 +187,11 @@ enum status reconcile_record(struct reconcile *r)
     int64_t now = clock_wall();
     int64_t from = reconcile_covered_from(r), until = r->until < now ? r->until : now;
     bool partial = r->dry_run || r->type != NULL || r->unlisted || stop_requested();
-    struct db_rows *rows = NULL;
-    enum status status;
 
     if (!r->may_record || r->unused || partial || r->failed > 0 || r->ambiguous > 0 || from > until)
         return ST_OK;
-    status = reconcile_query(r,
-                             SQL(reconcile_record, .reconciled = reconcile_bind(r),
-                                 .from = INT(from), .until = INT(until)),
-                             &rows);
-    db_rows_free(rows);
-    return status;
+    return reconcile_query(r,
+                           SQL(reconcile_record, .reconciled = reconcile_bind(r), .from = INT(from),
+                               .until = INT(until)),
+                           NULL);
 }

@@ -14,15 +14,6 @@
 
 enum { SUBJECT_MAX = 320, TEXT_MAX = 1024 };
 
-static enum status execute(struct reconcile *r, const char *sql, const struct db_params *params)
-{
-    struct db_rows *rows = NULL;
-    enum status status = reconcile_query(r, sql, params, &rows);
-
-    db_rows_free(rows);
-    return status;
-}
-
 /* A review is read in the CLI. The dashboard shows it without its advice. */
 static void write_advice(const struct reconcile *r, const struct shortfall *s, char out[TEXT_MAX])
 {
@@ -44,9 +35,11 @@ static enum status open_review(struct reconcile *r, const struct shortfall *s,
 
     text_clean(error, sizeof(error), s->error, sizeof(error), 0);
     write_advice(r, s, advice);
-    return execute(r, SQL(reconcile_open_review, .shortfall = shortfall, .type = TEXT(s->type),
-                          .error = TEXT(error), .advice = TEXT(advice),
-                          .whole_period = BOOL(s->whole_period)));
+    return reconcile_query(r,
+                           SQL(reconcile_open_review, .shortfall = shortfall, .type = TEXT(s->type),
+                               .error = TEXT(error), .advice = TEXT(advice),
+                               .whole_period = BOOL(s->whole_period)),
+                           NULL);
 }
 
 enum status reconcile_shortfall(struct reconcile *r, const struct shortfall *s)
@@ -162,11 +155,13 @@ static enum status clear_reviews(struct reconcile *r)
 {
     return buf_failed(&r->subjects)
                ? ST_NOMEM
-               : execute(r, SQL(reconcile_clear_reviews, .reconciled = reconcile_bind(r),
-                                .from = INT(reconcile_covered_from(r)), .until = INT(r->until),
-                                .type = TEXT(r->type),
-                                .oldest_listed = INT(reconcile_oldest_listed(r)),
-                                .subjects = TEXT(r->subjects.len > 0 ? r->subjects.data : "")));
+               : reconcile_query(r,
+                                 SQL(reconcile_clear_reviews, .reconciled = reconcile_bind(r),
+                                     .from = INT(reconcile_covered_from(r)), .until = INT(r->until),
+                                     .type = TEXT(r->type),
+                                     .oldest_listed = INT(reconcile_oldest_listed(r)),
+                                     .subjects = TEXT(r->subjects.len > 0 ? r->subjects.data : "")),
+                                 NULL);
 }
 
 enum status reconcile_account_for(struct reconcile *r, enum status status)

@@ -424,7 +424,6 @@ static enum status not_stored(struct reconcile *r, enum status status)
 
 static enum status store_object(struct reconcile *r, const char *event_id, const struct buf *body)
 {
-    struct db_rows *rows = NULL;
     struct buf fixed;
     enum status status;
 
@@ -441,8 +440,7 @@ static enum status store_object(struct reconcile *r, const char *event_id, const
                           SQL(reconcile_store_object, .reconciled = reconcile_bind(r),
                               .event_id = TEXT(event_id),
                               .object = JSON(fixed.len > 0 ? fixed.data : body->data)),
-                          &rows);
-    db_rows_free(rows);
+                          NULL);
     buf_release(&fixed);
     return status == ST_OK ? ST_OK : not_stored(r, status);
 }

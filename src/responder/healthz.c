@@ -33,7 +33,6 @@ bool healthz_requested(const struct http_request *request)
 
 static enum status ping_database(struct site *site, int timeout_ms)
 {
-    struct db_rows *rows = NULL;
     struct breaker breaker;
     enum status status;
 
@@ -42,8 +41,7 @@ static enum status ping_database(struct site *site, int timeout_ms)
     db_until(site->db, clock_ms() + timeout_ms);
     status = db_ready(site->db);
     if (status == ST_OK)
-        status = db_query(site->db, "SELECT 1", NULL, &rows);
-    db_rows_free(rows);
+        status = db_query(site->db, "SELECT 1", NULL, NULL);
     if (status == ST_OK && site->conf->drain_ms > 0)
         queue_note_healthz(site->db);
     breaker_cancel(&breaker);

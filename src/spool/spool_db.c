@@ -8,15 +8,6 @@
 
 enum { NAME_LEN = CONF_PATH_MAX + 80, CLOCK_SLACK_US = 20000 };
 
-static enum status execute(struct db *db, const char *sql, const struct db_params *params)
-{
-    struct db_rows *rows;
-    enum status status = db_query(db, sql, params, &rows);
-
-    db_rows_free(rows);
-    return status;
-}
-
 /* Fails on a standby, and if the table is missing, locked or forbidden. */
 static const char writable_sql[] =
     "WITH nothing AS (INSERT INTO webhook_inbox (provider) SELECT '' WHERE false)\n"
@@ -40,9 +31,11 @@ enum status spool_db_check(struct db *db, int64_t *clock_offset_us)
 enum status spool_db_note_arrival(struct db *db, const struct conf_endpoint *endpoint,
                                   const char *ids, int64_t arrived_us)
 {
-    return execute(db, SQL(spool_db_arrival, .provider = TEXT(endpoint->policy.scheme->provider),
-                           .endpoint = TEXT(endpoint->name), .event_ids = TEXT(ids),
-                           .arrived_us = INT(arrived_us)));
+    return db_query(db,
+                    SQL(spool_db_arrival, .provider = TEXT(endpoint->policy.scheme->provider),
+                        .endpoint = TEXT(endpoint->name), .event_ids = TEXT(ids),
+                        .arrived_us = INT(arrived_us)),
+                    NULL);
 }
 
 static const char *name_spool(const char *path, char name[NAME_LEN])
@@ -58,10 +51,12 @@ enum status spool_db_report(struct db *db, const char *path, const struct spool_
 {
     char name[NAME_LEN];
 
-    return execute(db, SQL(spool_db_report, .spool = TEXT(name_spool(path, name)),
-                           .files = INT(usage->files), .bytes = INT(usage->bytes),
-                           .oldest_seconds = INT(usage->oldest_seconds),
-                           .failing = INT(usage->failing), .bad = INT(usage->bad)));
+    return db_query(db,
+                    SQL(spool_db_report, .spool = TEXT(name_spool(path, name)),
+                        .files = INT(usage->files), .bytes = INT(usage->bytes),
+                        .oldest_seconds = INT(usage->oldest_seconds),
+                        .failing = INT(usage->failing), .bad = INT(usage->bad)),
+                    NULL);
 }
 
 enum status spool_db_depths(struct db *db, const char *path, struct db_rows **rows)

@@ -43,7 +43,6 @@ int outdated_due_ms(const struct outdated *report)
 enum status outdated_write(struct outdated *report, struct db *db)
 {
     int64_t deadline = db_deadline(db);
-    struct db_rows *rows = NULL;
     enum status status;
 
     if (outdated_due_ms(report) > 0)
@@ -55,10 +54,9 @@ enum status outdated_write(struct outdated *report, struct db *db)
         status = db_query(db,
                           SQL(outdated_write, .stored = TEXT(report->stored),
                               .current = TEXT(report->current), .valid_ms = INT(VALID_MS)),
-                          &rows);
+                          NULL);
     if (status == ST_OK)
         memcpy(report->stored, report->current, sizeof(report->stored));
-    db_rows_free(rows);
     db_until(db, deadline);
     return status;
 }

@@ -105,13 +105,9 @@ void sdk_notes_add(struct sdk_notes *all, const struct conf *conf, const struct 
 static enum status run(struct db *db, const char *sql, const struct db_params *params)
 {
     static const struct db_limits limits = {.statement_ms = 2000, .lock_ms = 50};
-    struct db_rows *rows = NULL;
-    enum status status;
 
     db_until(db, clock_ms() + SINK_QUEUE_MS);
-    status = db_transaction(db, &limits, sql, params, &rows);
-    db_rows_free(rows);
-    return status;
+    return db_transaction(db, &limits, sql, params, NULL);
 }
 
 static enum status store_library(struct sdk_notes *notes, struct db *db,

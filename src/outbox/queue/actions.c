@@ -4,15 +4,6 @@
 
 #include <stdio.h>
 
-static enum status execute(struct db *db, const char *sql, const struct db_params *params)
-{
-    struct db_rows *rows = NULL;
-    enum status status = db_query(db, sql, params, &rows);
-
-    db_rows_free(rows);
-    return status;
-}
-
 static struct queue_action_values bind_action(const char *ids, const char *sink,
                                               const struct queue_resend *resend)
 {
@@ -29,10 +20,10 @@ static enum status change(struct db *db, const char *const *statements,
                           struct queue_action_values values)
 {
     const struct db_params *params = PARAMS(queue_clear_obstacles, .queue_action = values);
-    enum status status = execute(db, queue_clear_obstacles_sql, params);
+    enum status status = db_query(db, queue_clear_obstacles_sql, params, NULL);
 
     for (; status == ST_OK && *statements != NULL; statements++)
-        status = execute(db, *statements, params);
+        status = db_query(db, *statements, params, NULL);
     return status;
 }
 
@@ -43,7 +34,7 @@ static enum status requeue_forwards(struct db *db, struct queue_action_values va
 
     if (status == ST_OK) {
         values.ids = TEXT(db_value(rows, 0, DB_ONLY_COLUMN));
-        status = execute(db, SQL(queue_set_rule, .queue_action = values));
+        status = db_query(db, SQL(queue_set_rule, .queue_action = values), NULL);
     }
     db_rows_free(rows);
     return status;
@@ -51,7 +42,7 @@ static enum status requeue_forwards(struct db *db, struct queue_action_values va
 
 enum status queue_lock(struct db *db, const char *ids)
 {
-    return execute(db, SQL(queue_lock, .ids = TEXT(ids)));
+    return db_query(db, SQL(queue_lock, .ids = TEXT(ids)), NULL);
 }
 
 enum status queue_retry(struct db *db, const char *ids, const char *sink,
@@ -80,7 +71,7 @@ enum status queue_skip(struct db *db, const char *ids, const char *sink)
 
 enum status queue_make_due(struct db *db, const char *destination)
 {
-    return execute(db, SQL(queue_make_due, .destination = TEXT(destination)));
+    return db_query(db, SQL(queue_make_due, .destination = TEXT(destination)), NULL);
 }
 
 bool queue_ids_overrule(const char *ids, bool piped)
