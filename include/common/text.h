@@ -17,6 +17,10 @@
  * back, is "0s". Returns out. */
 const char *text_age(int64_t seconds, char out[TEXT_AGE_MAX]);
 
+/* Writes seconds since 1970 as "2026-12-16T17:07:51Z", or "?" if they are out of range. Returns
+ * out. */
+const char *text_utc(int64_t seconds, char out[TEXT_TIME_MAX]);
+
 /* Writes "2026-12-16T17:07:51Z" as local time, "2026-12-16 18:07:51", and any other text as it is.
  * Returns out. */
 const char *text_time(const char *utc, char out[TEXT_TIME_MAX]);

@@ -6,6 +6,8 @@
 
 #include "conf/conf.h"
 
+/* Returns whether a name ends in "secret", "key", "token" or "password", in any case. */
+bool placeholder_ends_like_secret(const char *name, size_t len) MUST_CHECK;
 /* Returns whether a text has a variable of a shell or a template. Suits the value of any key. */
 bool placeholder_has_variable(const char *text) MUST_CHECK;
 /* Also recognizes program code, secret stores and <your secret>. Suits a header's value. */

@@ -140,13 +140,11 @@ static enum status adjust_uncounted(struct tail *tail, const char *endpoint, int
 static enum status report_event(struct tail *tail, const struct db_rows *rows, int row,
                                 const struct change *change)
 {
-    const time_t seconds = clock_wall();
     char now[TEXT_TIME_MAX];
     enum status status = ST_OK;
     int64_t none;
-    struct tm utc;
 
-    strftime(now, sizeof(now), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &utc));
+    text_utc(clock_wall(), now);
     if (change->state)
         status = tail->visitor.event(rows, row,
                                      change->arrived ? db_value(rows, row, EXPORT_RECEIVED) : now);

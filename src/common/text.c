@@ -33,6 +33,16 @@ const char *text_age(int64_t seconds, char out[TEXT_AGE_MAX])
     return out;
 }
 
+const char *text_utc(int64_t seconds, char out[TEXT_TIME_MAX])
+{
+    const time_t time = (time_t)seconds;
+    struct tm tm;
+
+    if (gmtime_r(&time, &tm) == NULL || strftime(out, TEXT_TIME_MAX, "%FT%TZ", &tm) == 0)
+        snprintf(out, TEXT_TIME_MAX, "?");
+    return out;
+}
+
 const char *text_time(const char *utc, char out[TEXT_TIME_MAX])
 {
     struct tm tm = {0};

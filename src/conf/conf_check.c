@@ -9,11 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int line_of(const struct conf_endpoint *e, const char *key)
-{
-    return e->lines[conf_key_find(CONF_ENDPOINT, key)];
-}
-
 /* Signature schemes that the configuration describes (provider = hmac, and most presets). */
 
 enum { TOLERANCE_DEFAULT = 300 };
@@ -99,11 +94,11 @@ static void note_unsigned_body(struct conf_reader *r, const struct conf_endpoint
         scheme_signs(own, "{form}") || scheme_signs(own, "{crc32}"))
         return;
     if (own->jwt.on)
-        conf_note(r, e->lines[conf_key_find(CONF_ENDPOINT, "algorithm")],
+        conf_note(r, conf_line_of(e, "algorithm"),
                   "the JWT does not cover the body: a captured token is valid for any body. If a "
                   "claim holds the body's digest, add claim = NAME {sha256}");
     else
-        conf_note(r, e->lines[conf_key_find(CONF_ENDPOINT, "signed")],
+        conf_note(r, conf_line_of(e, "signed"),
                   "signed does not cover the body: a captured signature is valid for any body. "
                   "Add {body}; if the provider does not sign it, confirm events through its "
                   "API before acting on them");
@@ -115,7 +110,7 @@ static void note_plain_hash(struct conf_reader *r, const struct conf_endpoint *e
 {
     if (!e->own.jwt.on && e->own.algorithm == ALGORITHM_HMAC &&
         scheme_signs(&e->own, SCHEME_SECRET_PART))
-        conf_note(r, line_of(e, "signed"),
+        conf_note(r, conf_line_of(e, "signed"),
                   "signed has " SCHEME_SECRET_PART ", but the signature is still an HMAC: a plain "
                   "hash of fields and the secret is not supported, and would reject every "
                   "delivery. For such a provider, remove the signature's keys and end path "
@@ -143,10 +138,11 @@ static const char *first_id_header(const struct scheme *scheme)
  * preset's header when the file replaces the id. */
 static const char *signed_id_header(const struct conf_endpoint *e)
 {
-    const int preset = line_of(e, "provider");
+    const int preset = conf_line_of(e, "provider");
     const char *header = first_id_header(&e->former);
 
-    if (header != NULL && line_of(e, "signed") == preset && line_of(e, "header") == preset)
+    if (header != NULL && conf_line_of(e, "signed") == preset &&
+        conf_line_of(e, "header") == preset)
         return header;
     return first_id_header(&e->own);
 }
@@ -280,13 +276,13 @@ static void check_tenants(struct conf_reader *r, struct conf_endpoint *e)
     if (conf_is_per_tenant(&e->written_token))
         check_tenant_file(r, "verify_token", &e->written_token);
     if (conf_is_per_tenant(&e->written_certificate))
-        conf_error(r, line_of(e, "certificate"),
+        conf_error(r, conf_line_of(e, "certificate"),
                    "certificate is the provider's, and the same for all tenants: remove {tenant}");
     if (e->policy.url != NULL && !names_tenant(e->policy.url))
-        conf_error(r, line_of(e, "url"),
+        conf_error(r, conf_line_of(e, "url"),
                    "url must contain {tenant}, because each tenant has its own URL");
     if (conf_given(e, "builtin_handlers") && e->builtin_handlers)
-        conf_error(r, line_of(e, "builtin_handlers"),
+        conf_error(r, conf_line_of(e, "builtin_handlers"),
                    "builtin_handlers cannot be on with {tenant}, because all tenants would share "
                    "one ledger: bind a function instead (see the guide Tenants)");
     e->builtin_handlers = false;
@@ -327,7 +323,7 @@ static void add_id_rules(struct conf_reader *r, const struct conf_endpoint *e, c
     const int count = count_rules(rules), room = SCHEME_PLACES - count_rules(row->id);
 
     if (count > room)
-        conf_error(r, line_of(e, key), "%s is given too often: the limit for %s is %d", key,
+        conf_error(r, conf_line_of(e, key), "%s is given too often: the limit for %s is %d", key,
                    row->provider, room);
     if (count == 0 || count > room)
         return;

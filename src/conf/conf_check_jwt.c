@@ -14,11 +14,6 @@ static const char *const jwt_keys[] = {
     "challenge_answer", "verify_token", "previous_id",  "challenge_type",
     "decode",           "certificate",  "package_name", NULL};
 
-static int line_of(const struct conf_endpoint *e, const char *key)
-{
-    return e->lines[conf_key_find(CONF_ENDPOINT, key)];
-}
-
 /* Rejects the keys of other kinds of signature. */
 static void check_foreign_keys(struct conf_reader *r, const struct conf_endpoint *e)
 {
@@ -56,7 +51,7 @@ static void check_key_source(struct conf_reader *r, const struct conf_endpoint *
     const struct scheme_jwt *jwt = &e->own.jwt;
 
     if (jwt->keys != JWT_KEYS_SECRET && e->own.algorithm == ALGORITHM_HMAC)
-        conf_error(r, line_of(e, "public_keys"),
+        conf_error(r, conf_line_of(e, "public_keys"),
                    "public_keys needs algorithm = RS256 or ES256: HS256 uses the secret");
     if (shares_keys(jwt) && !names_recipient(jwt))
         conf_error(r, e->line,
@@ -64,7 +59,7 @@ static void check_key_source(struct conf_reader *r, const struct conf_endpoint *
                    "claim = aud AUDIENCE, or another claim that names your app or service account",
                    e->name);
     if (jwt->keys == JWT_KEYS_URL && strncasecmp(jwt->source, "https://", 8) != 0)
-        conf_note(r, line_of(e, "public_keys"),
+        conf_note(r, conf_line_of(e, "public_keys"),
                   "public_keys is not an https:// URL: anybody on the network path can replace "
                   "the keys");
 }
@@ -75,11 +70,11 @@ static void check_root(struct conf_reader *r, const struct conf_endpoint *e)
     bool chained = e->own.jwt.keys == JWT_KEYS_CHAIN;
 
     if (chained && !conf_given(e, "certificate") && e->own.protocol != PROTOCOL_APPLE)
-        conf_error(r, line_of(e, "public_keys"),
+        conf_error(r, conf_line_of(e, "public_keys"),
                    "public_keys = x5c needs a trusted root: add certificate = file:/PATH with the "
                    "sender's root certificate");
     if (!chained && conf_given(e, "certificate"))
-        conf_error(r, line_of(e, "certificate"),
+        conf_error(r, conf_line_of(e, "certificate"),
                    "certificate is the root for public_keys = x5c: add that key or, for the "
                    "signer's own certificate, write public_keys = file:PATH instead");
 }
@@ -101,7 +96,7 @@ static void check_secret(struct conf_reader *r, const struct conf_endpoint *e)
 
     if (scheme_signs(&e->own, CLAIM_SECRET) &&
         (jwt->keys == JWT_KEYS_SECRET || jwt->keys == JWT_KEYS_PLAID))
-        conf_error(r, line_of(e, "claim"),
+        conf_error(r, conf_line_of(e, "claim"),
                    "claim cannot be " CLAIM_SECRET " here, because the secret provides the key: "
                    "write the value itself");
     if (e->has_tenants && !scheme_needs_secret(&e->own))
@@ -122,7 +117,7 @@ void conf_check_jwt(struct conf_reader *r, struct conf_endpoint *e)
     conf_check_app_store(r, e);
     if (!own->jwt.on) {
         if (decodes_tokens(own->decode))
-            conf_error(r, line_of(e, "decode"),
+            conf_error(r, conf_line_of(e, "decode"),
                        "decode verifies a token with the endpoint's keys, so it needs algorithm = "
                        "HS256, RS256 or ES256");
         if (conf_given(e, "claim") || conf_given(e, "public_keys") ||

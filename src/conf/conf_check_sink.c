@@ -450,7 +450,7 @@ static void note_refused_context(struct conf_reader *r, const struct conf_endpoi
             "context cannot keep %.*s: credentials, signatures and names over 72 bytes are "
             "never stored. A forward can send a fixed value: set header = NAME: VALUE, or add it to the URL",
             len, place);
-        conf_note(r, e->lines[conf_key_find(CONF_ENDPOINT, "context")], note);
+        conf_note(r, conf_line_of(e, "context"), note);
     }
 }
 

@@ -41,8 +41,7 @@ static void check_public_keys(struct conf_reader *r, struct conf_endpoint *e,
 
 void conf_read_public_keys(struct conf_reader *r, struct conf_endpoint *e)
 {
-    const struct conf_secret written = {e->own.jwt.source,
-                                        e->lines[conf_key_find(CONF_ENDPOINT, "public_keys")]};
+    const struct conf_secret written = {e->own.jwt.source, conf_line_of(e, "public_keys")};
     struct buf text;
 
     if (conf_file_of(written.text) == NULL || !conf_reader_ok(r))

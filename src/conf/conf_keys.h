@@ -286,6 +286,8 @@ const struct conf_key *conf_key_at(size_t n);
 /* Returns the index of a key for conf_key_at, -1 if the section has no such key. Ignores case, and
  * accepts - for _. */
 int conf_key_find(enum conf_section section, const char *name) MUST_CHECK;
+/* Returns the line on which an endpoint has a key, 0 if it has none. */
+int conf_line_of(const struct conf_endpoint *e, const char *key) MUST_CHECK;
 /* Returns whether a section of this kind can have the key. An endpoint's section also takes the
  * settings of its forwards. */
 bool conf_key_fits(const struct conf_key *key, enum conf_section section) MUST_CHECK;

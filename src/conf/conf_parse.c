@@ -422,7 +422,7 @@ static bool superseded(const struct conf_endpoint *e, const char *name, int line
 
     for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
         if (strcmp(rules[i].key, name) == 0 && conf_given(e, rules[i].by))
-            return e->lines[conf_key_find(CONF_ENDPOINT, rules[i].by)] != line;
+            return conf_line_of(e, rules[i].by) != line;
     }
     return false;
 }
@@ -445,8 +445,7 @@ static void keep_id_rule(struct conf_reader *r, const char *name, const char *va
 static void apply_preset(struct conf_reader *r, const struct preset *preset)
 {
     const struct conf_endpoint *e = r->target.endpoint;
-    int line = e->lines[conf_key_find(CONF_ENDPOINT, "provider")],
-        own_claims = e->own.jwt.claim_count;
+    int line = conf_line_of(e, "provider"), own_claims = e->own.jwt.claim_count;
     const bool own_id = conf_given(e, "id");
     char *text, *next, *value;
     struct buf keys;

@@ -58,9 +58,14 @@ bool conf_key_fits(const struct conf_key *key, enum conf_section section)
            (section == CONF_ENDPOINT && key->section == CONF_SINK && !key->own_section);
 }
 
+int conf_line_of(const struct conf_endpoint *e, const char *key)
+{
+    return e->lines[conf_key_find(CONF_ENDPOINT, key)];
+}
+
 bool conf_given(const struct conf_endpoint *e, const char *key)
 {
-    return e->lines[conf_key_find(CONF_ENDPOINT, key)] > 0;
+    return conf_line_of(e, key) > 0;
 }
 
 bool conf_given_global(const struct conf *conf, const char *key)

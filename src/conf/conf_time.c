@@ -10,8 +10,7 @@
 static bool has_preset_time(const struct conf_endpoint *e)
 {
     return e->preset != NULL && e->event_time != NULL &&
-           e->lines[conf_key_find(CONF_ENDPOINT, "event_time")] ==
-               e->lines[conf_key_find(CONF_ENDPOINT, "provider")];
+           conf_line_of(e, "event_time") == conf_line_of(e, "provider");
 }
 
 /* Returns whether a forward is ordered by a member of the object that has its preset's object_time.

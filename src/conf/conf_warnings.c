@@ -271,8 +271,7 @@ static bool may_have_spaces(const struct conf_sink *sink)
 
     return e == NULL || e->preset == NULL ||
            text_has_word("gitlab kofi meraki shiphero standard-webhooks", e->preset->name) ||
-           e->lines[conf_key_find(CONF_ENDPOINT, "type")] >
-               e->lines[conf_key_find(CONF_ENDPOINT, "provider")];
+           conf_line_of(e, "type") > conf_line_of(e, "provider");
 }
 
 static void note_spaces(struct conf_reader *r, const struct conf_sink *sink, const char *key,

@@ -1,6 +1,7 @@
 #include "conf/paste_error.h"
 
 #include "common/digest.h"
+#include "conf/placeholder.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -23,15 +24,8 @@ static bool is_doubled(const char *value)
  * underscore do not count, because they could be base32 or base64. */
 static bool is_variable(const char *name, size_t len)
 {
-    static const char *const endings[] = {"secret", "key", "token", "password"};
-
-    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
-        const size_t n = strlen(endings[i]);
-
-        if (len >= n && strncasecmp(name + len - n, endings[i], n) == 0)
-            return true;
-    }
-    return strspn(name, CAPITALS) == len && memchr(name, '_', len) != NULL;
+    return placeholder_ends_like_secret(name, len) ||
+           (strspn(name, CAPITALS) == len && memchr(name, '_', len) != NULL);
 }
 
 /* Returns whether a value is a whole line of a .env, INI or YAML file. An = with nothing after it

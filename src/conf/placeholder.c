@@ -34,7 +34,7 @@ static bool is_words(const char *text, size_t len, const char *characters)
     return len > 0 && consists_of(text, len, characters) && changes <= 1 + len / 8;
 }
 
-static bool ends_like_secret(const char *name, size_t len)
+bool placeholder_ends_like_secret(const char *name, size_t len)
 {
     static const char *const endings[] = {"secret", "key", "token", "password"};
 
@@ -51,7 +51,7 @@ static bool is_variable_name(const char *name, size_t len)
 {
     return len > 0 && !isdigit((unsigned char)name[0]) &&
            (is_words(name, len, UPPER DIGITS "_") || is_words(name, len, LOWER DIGITS "_") ||
-            (consists_of(name, len, NAME) && ends_like_secret(name, len)));
+            (consists_of(name, len, NAME) && placeholder_ends_like_secret(name, len)));
 }
 
 /* Returns the length of the variable that a text begins with, or 0. */
@@ -192,7 +192,7 @@ static bool is_name_of_secret(const char *text)
 
     return is_enclosed(text, forms, ARRAY_LEN(forms), UPPER LOWER "_ -.") ||
            (consists_of(text, len, UPPER "_") && strchr(text, '_') != NULL &&
-            ends_like_secret(text, len));
+            placeholder_ends_like_secret(text, len));
 }
 
 const char *placeholder_in_secret(const char *text)

@@ -4,28 +4,18 @@
 
 #include "cli/moment.h"
 #include "common/clock.h"
+#include "common/text.h"
 
 #include <stdio.h>
 #include <time.h>
 
-enum { UTC_MAX = 32 };
-
 /* The form's fields. The confirmation repeats both times in UTC, so that it means the same period
  * later, and events that arrive meanwhile do not change the selection. */
 struct resend {
-    char sink[2 * CONF_ENDPOINT_MAX], since[UTC_MAX], until[UTC_MAX], period[2 * UTC_MAX + 4];
+    char sink[2 * CONF_ENDPOINT_MAX], since[TEXT_TIME_MAX], until[TEXT_TIME_MAX],
+        period[2 * TEXT_TIME_MAX + 4];
     struct message_filter filter;
 };
-
-static void write_utc(int64_t seconds, char out[UTC_MAX])
-{
-    const time_t time = (time_t)seconds;
-    struct tm tm;
-
-    out[0] = '\0';
-    if (gmtime_r(&time, &tm) != NULL)
-        strftime(out, UTC_MAX, "%Y-%m-%dT%H:%M:%SZ", &tm);
-}
 
 /* now: the database's time, in seconds. Returns what is wrong with the form, or NULL. */
 static const char *read_form(const struct page *p, int64_t now, struct resend *r)
@@ -47,8 +37,8 @@ static const char *read_form(const struct page *p, int64_t now, struct resend *r
         return "Give the time of the backup, such as " MOMENT_EXAMPLES ".";
     if (from >= to)
         return "The time of the backup must be in the past.";
-    write_utc(from > 0 ? from : 1, r->since);
-    write_utc(to, r->until);
+    text_utc(from > 0 ? from : 1, r->since);
+    text_utc(to, r->until);
     snprintf(r->period, sizeof(r->period), "[%s,%s)", r->since, r->until);
     return NULL;
 }

@@ -202,12 +202,7 @@ const char *finding_severity(const struct finding *finding)
 
 const char *finding_time(int64_t seconds, char out[TEXT_TIME_MAX])
 {
-    time_t at = (time_t)seconds;
-    struct tm tm;
-
-    if (seconds == 0 || gmtime_r(&at, &tm) == NULL)
-        return NULL;
-    return strftime(out, TEXT_TIME_MAX, "%Y-%m-%dT%H:%M:%SZ", &tm) > 0 ? out : NULL;
+    return seconds != 0 ? text_utc(seconds, out) : NULL;
 }
 
 const char *finding_label(const struct finding *finding)

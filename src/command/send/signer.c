@@ -31,14 +31,15 @@ static enum status read_secret(const char *path, struct buf *text)
     return status == ST_OK ? pem_from_file(text) : status;
 }
 
-void signer_unknown(const char *provider)
+enum status signer_unknown(const char *provider)
 {
     struct buf wrong;
 
     buf_init(&wrong, CONF_ERROR_MAX);
     preset_unknown(provider, &wrong);
-    (void)cmd_fail(ST_USAGE, "%s %s", provider, buf_failed(&wrong) ? "" : wrong.data);
+    (void)cmd_fail(ST_USAGE, "%s %s", provider, buf_failed(&wrong) ? "is unknown" : wrong.data);
     buf_release(&wrong);
+    return ST_USAGE;
 }
 
 /* Loads the provider's signature scheme. The caller sets the secret and the URL. */
@@ -51,10 +52,8 @@ static enum status known_policy(const char *provider, struct signer *signer)
     if (preset_same(provider, "hmac"))
         return cmd_fail(ST_USAGE, "provider %s is defined in the configuration: use --endpoint",
                         provider);
-    if (preset == NULL) {
-        signer_unknown(provider);
-        return ST_USAGE;
-    }
+    if (preset == NULL)
+        return signer_unknown(provider);
     status = conf_provider(preset, &signer->conf, error);
     return status == ST_OK ? ST_OK : cmd_fail(status, "%s", error);
 }

@@ -50,10 +50,8 @@ static void list_types(const char *provider)
 /* Lists the event types of the provider's samples. */
 static enum status trigger_list(const char *provider)
 {
-    if (preset_find(provider) == NULL) {
-        signer_unknown(provider);
-        return ST_USAGE;
-    }
+    if (preset_find(provider) == NULL)
+        return signer_unknown(provider);
     if (sample_at(provider, 0) == NULL)
         return cmd_fail(ST_USAGE,
                         "no sample events for provider %s: specify a type to send a minimal event",

@@ -1,5 +1,6 @@
 #include "database.h"
 
+#include "cli/serving.h"
 #include "common/encode.h"
 #include "feed.h"
 
@@ -114,11 +115,9 @@ static enum status create_cluster(const struct state *state, const struct databa
 static bool works_in(long pid, const char *directory)
 {
     char link[48];
-    struct stat a, b;
 
     snprintf(link, sizeof(link), "/proc/%ld/cwd", pid);
-    return stat(link, &a) == 0 && stat(directory, &b) == 0 && a.st_dev == b.st_dev &&
-           a.st_ino == b.st_ino;
+    return serving_same_file(link, directory);
 }
 
 /* After a crash, PostgreSQL refuses to start if a zombie or another program has the old process id.

@@ -1,5 +1,6 @@
 #include "endpoint.h"
 
+#include "command/send/signer.h"
 #include "database.h"
 #include "web_server.h"
 
@@ -8,17 +9,6 @@
 #include <string.h>
 
 enum { FILE_MAX = 1 << 16, SECRET_BYTES = 16 };
-
-static enum status report_unknown(const char *provider)
-{
-    struct buf why;
-
-    buf_init(&why, CONF_ERROR_MAX);
-    preset_unknown(provider, &why);
-    (void)cmd_fail(ST_USAGE, "%s %s", provider, buf_failed(&why) ? "is unknown" : why.data);
-    buf_release(&why);
-    return ST_USAGE;
-}
 
 /* A space or a control character could add a comment or a line to the configuration. */
 static bool is_one_word(const char *text)
@@ -31,7 +21,7 @@ static bool is_one_word(const char *text)
 enum status endpoint_check(const struct endpoint_options *options)
 {
     if (preset_find(options->provider) == NULL)
-        return report_unknown(options->provider);
+        return signer_unknown(options->provider);
     if (options->forward == NULL)
         return options->once ? cmd_fail(ST_USAGE, "--once needs --forward URL") : ST_OK;
     if (!conf_is_url(options->forward) || !is_one_word(options->forward))
