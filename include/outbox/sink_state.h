@@ -22,7 +22,6 @@ struct sink_hold {
     enum sink_state state;
     int64_t since;      /* seconds since 1970 */
     int64_t age;        /* seconds since then */
-    int seconds_left;   /* of SINK_THROTTLED */
     const char *detail; /* the operator's note or the receiver's error; may be NULL */
 };
 

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { HOLD_NAME, HOLD_PAUSED, HOLD_GONE, HOLD_SINCE, HOLD_NOW, HOLD_SECONDS_LEFT, HOLD_DETAIL };
+enum { HOLD_NAME, HOLD_PAUSED, HOLD_GONE, HOLD_SINCE, HOLD_NOW, HOLD_DETAIL };
 
 bool sink_state_request_privileges(const struct db *db)
 {
@@ -73,7 +73,6 @@ struct sink_hold sink_holds_at(const struct sink_holds *holds, int i)
                                                : SINK_THROTTLED,
         .since = db_number(rows, i, HOLD_SINCE),
         .age = db_number(rows, i, HOLD_NOW) - db_number(rows, i, HOLD_SINCE),
-        .seconds_left = (int)db_number(rows, i, HOLD_SECONDS_LEFT),
         .detail = db_value(rows, i, HOLD_DETAIL),
     };
 }

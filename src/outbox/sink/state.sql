@@ -7,7 +7,6 @@
 SELECT name, paused_at IS NOT NULL, gone,
        floor(extract(epoch FROM coalesce(paused_at, failed_at, now()))),
        floor(extract(epoch FROM now())),
-       extract(epoch FROM throttled_until - now())::bigint + 1,
        CASE WHEN paused_at IS NULL THEN error ELSE pause_note END
   FROM hookonce_sinks
  WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
