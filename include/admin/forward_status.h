@@ -19,9 +19,6 @@ struct forward_status {
 bool forward_status_at(const struct health *h, const struct conf_endpoint *endpoint, int n,
                        struct forward_status *out) MUST_CHECK;
 
-/* Returns the state of a sink, which for the tenant of health_select may be a hold of its own. */
-enum sink_state forward_state(const struct health *h, const char *sink);
-
 /* Writes the destination alone. */
 void forward_destination(const struct conf_sink *sink, char out[SINK_DESTINATION_MAX]);
 

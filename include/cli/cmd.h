@@ -157,9 +157,6 @@ void cmd_options(const struct cmd *cmd, const struct cmd_option *options[CMD_ALL
 /* Describes the person and the command line for the audit log. Returns &c->actor. */
 struct actor *cmd_actor(struct command *c, const char *note);
 
-/* Sets the period of a command in place of --since and --until; 0: no limit. */
-void cmd_period(struct command *c, int64_t since, int64_t until);
-
 /* Prints "hookonce: …" on stderr and returns the status. */
 enum status cmd_fail(enum status status, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Prints a warning or a hint in the same way. It does not count as the report of a failure. */
@@ -186,11 +183,10 @@ enum status cmd_conf(const char *path, enum conf_need need, struct conf **out) M
 enum status cmd_db(const struct conf *conf, const char *url, int seconds,
                    struct db **out) MUST_CHECK;
 
-/* Read a whole number within bounds, or a time ("200ms", "50s", "5m", "3h", "30d") in milliseconds.
- * Leave *out alone when text is NULL. Mistakes are reported on stderr (ST_USAGE). */
+/* Reads a whole number within bounds. Leaves *out alone when text is NULL. Mistakes are reported on
+ * stderr (ST_USAGE). */
 enum status cmd_number(const char *text, const char *option, long low, long high,
                        long *out) MUST_CHECK;
-enum status cmd_time(const char *text, const char *option, long *out) MUST_CHECK;
 
 /* Prints an action's notes on stderr, also with --yes, so that no warning is silent. */
 void cmd_notes(const struct description *d);

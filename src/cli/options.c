@@ -167,8 +167,8 @@ static enum status read_value(struct command *c, const struct cmd_option *o, con
         return cmd_fail(ST_USAGE, "%s needs a time such as " MOMENT_EXAMPLES, option);
     if (o->kind == CMD_NUMBER)
         status = cmd_number(text, option, o->low, o->high, &read);
-    else if (o->kind == CMD_TIME || o->kind == CMD_SECONDS)
-        status = cmd_time(text, option, &read);
+    else if ((o->kind == CMD_TIME || o->kind == CMD_SECONDS) && !conf_time(text, &read))
+        status = cmd_fail(ST_USAGE, "%s needs a time such as 200ms, 50s, 5m, 3h or 30d", option);
     if (o->kind == CMD_SECONDS)
         read = read <= 1000 ? 1 : (read + 999) / 1000;
     if (o->kind != CMD_MOMENT)
@@ -186,24 +186,18 @@ static void write_moment(int64_t seconds, char out[32])
         strftime(out, 32, "%Y-%m-%d %H:%M:%SZ", &tm);
 }
 
-void cmd_period(struct command *c, int64_t since, int64_t until)
-{
-    char from[32], to[32];
-
-    write_moment(since, from);
-    write_moment(until, to);
-    snprintf(c->period_text, sizeof(c->period_text), "[%s,%s)", from, to);
-    c->since = since;
-    c->until = until;
-    c->period = since != 0 || until != 0 ? c->period_text : NULL;
-}
-
 /* Sets the period from --since and --until. */
 static enum status read_period(struct command *c, const char *since, const char *until)
 {
     const int64_t *number = c->number + CMD_OPTIONS_MAX;
+    char from[32], to[32];
 
-    cmd_period(c, number[SINCE], number[UNTIL]);
+    c->since = number[SINCE];
+    c->until = number[UNTIL];
+    write_moment(c->since, from);
+    write_moment(c->until, to);
+    snprintf(c->period_text, sizeof(c->period_text), "[%s,%s)", from, to);
+    c->period = c->since != 0 || c->until != 0 ? c->period_text : NULL;
     if (since != NULL && until != NULL && c->until < c->since)
         return cmd_fail(ST_USAGE, "--until %s is before --since %s", until, since);
     return ST_OK;
@@ -242,11 +236,4 @@ enum status cmd_number(const char *text, const char *option, long low, long high
         return cmd_fail(ST_USAGE, "%s needs an integer from %ld to %ld", option, low, high);
     *out = value;
     return ST_OK;
-}
-
-enum status cmd_time(const char *text, const char *option, long *out)
-{
-    return text == NULL || conf_time(text, out)
-               ? ST_OK
-               : cmd_fail(ST_USAGE, "%s needs a time such as 200ms, 50s, 5m, 3h or 30d", option);
 }

@@ -113,9 +113,6 @@ struct shortfall {
 
 /* Counts a shortfall and opens its review, unless an operator has accepted it. Prints nothing. */
 enum status reconcile_shortfall(struct reconcile *r, const struct shortfall *s) MUST_CHECK;
-/* Returns a shortfall that concerns the run's whole period. */
-struct shortfall reconcile_run_shortfall(const struct reconcile *r, const char *name,
-                                         const char *error);
 /* Reports that the provider's list cannot supply all of the endpoint's events, and sets
  * r->unlisted. */
 enum status reconcile_unlisted(struct reconcile *r, const char *error) MUST_CHECK;

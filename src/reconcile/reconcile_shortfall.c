@@ -63,7 +63,8 @@ enum status reconcile_shortfall(struct reconcile *r, const struct shortfall *s)
     return status;
 }
 
-struct shortfall reconcile_run_shortfall(const struct reconcile *r, const char *name,
+/* Returns a shortfall that concerns the run's whole period. */
+static struct shortfall shortfall_of_run(const struct reconcile *r, const char *name,
                                          const char *error)
 {
     int64_t now = clock_wall();
@@ -79,7 +80,7 @@ struct shortfall reconcile_run_shortfall(const struct reconcile *r, const char *
 
 enum status reconcile_unlisted(struct reconcile *r, const char *error)
 {
-    struct shortfall s = reconcile_run_shortfall(r, "list", error);
+    struct shortfall s = shortfall_of_run(r, "list", error);
 
     r->unlisted = true;
     reconcile_say(r, "%s", error);
@@ -140,7 +141,7 @@ static void report_failure(struct reconcile *r, enum status status)
     struct shortfall s;
 
     memcpy(kept, r->error, sizeof(kept));
-    s = reconcile_run_shortfall(r, "run", kept);
+    s = shortfall_of_run(r, "run", kept);
     s.is_failure = true;
     if (stop_requested())
         s.error = "the run was interrupted";

@@ -52,7 +52,8 @@ static void describe_confirmation(const struct health *h, const struct conf_sink
                  once);
 }
 
-enum sink_state forward_state(const struct health *h, const char *sink)
+/* Returns the state of a sink, which for the tenant of health_select may be a hold of its own. */
+static enum sink_state forward_state(const struct health *h, const char *sink)
 {
     enum sink_state state = sink_holds_find(&h->holds, sink).state;
     char name[CONF_ENDPOINT_MAX + 1];

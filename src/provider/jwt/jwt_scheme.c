@@ -36,7 +36,9 @@ static enum status try_secrets(const struct jwt_request *r, const struct jwt *jw
     return status;
 }
 
-enum status jwt_scheme_check_signature(const struct jwt_request *r, const struct jwt *jwt)
+/* Checks a token's signature with the keys from the scheme's source. A further source is a value of
+ * enum jwt_keys and a case in this function. */
+static enum status check_signature(const struct jwt_request *r, const struct jwt *jwt)
 {
     bool listed;
 
@@ -125,7 +127,7 @@ enum status jwt_scheme_verify(const struct jwt_request *r, const struct place_bo
     enum status status = jwt_scheme_open(r, places, &found, &jwt);
 
     if (status == ST_OK)
-        status = jwt_scheme_check_signature(r, &jwt);
+        status = check_signature(r, &jwt);
     if (status == ST_OK)
         status = jwt_claims_check(r, &jwt);
     if (status == ST_OK)

@@ -29,10 +29,6 @@ enum status jwt_scheme_verify(const struct jwt_request *r, const struct place_bo
  * jwt_release and buf_wipe must follow in any case. */
 enum status jwt_scheme_open(const struct jwt_request *r, const struct place_body *places,
                             struct buf *text, struct jwt *jwt) MUST_CHECK;
-/* Checks a token's signature with the keys from the scheme's source. A further source is a value of
- * enum jwt_keys and a case in this function. */
-enum status jwt_scheme_check_signature(const struct jwt_request *r,
-                                       const struct jwt *jwt) MUST_CHECK;
 /* The case JWT_KEYS_CHAIN. */
 enum status jwt_chain_verify(const struct jwt_request *r, const struct jwt *jwt) MUST_CHECK;
 /* Writes the reason for a failure to facts->detail, and returns status. */
@@ -46,8 +42,6 @@ enum status jwt_claims_check(const struct jwt_request *r, const struct jwt *jwt)
 /* Appends a token that the policy accepts, as the value of its header. Only for HS256. ST_NOMEM,
  * ST_INTERNAL. */
 enum status jwt_scheme_sign(const struct scheme_signing *s, struct buf *out) MUST_CHECK;
-/* The same, without the header's prefix. */
-enum status jwt_scheme_write(const struct scheme_signing *s, struct buf *out) MUST_CHECK;
 /* Adds the value of a claim that holds the body's digest. */
 enum status jwt_add_digest(const struct scheme_signing *s, const struct scheme_claim *claim,
                            struct jsonbuild parent, const char *name) MUST_CHECK;

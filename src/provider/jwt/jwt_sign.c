@@ -71,7 +71,8 @@ static void add_prefix(const struct scheme *scheme, struct buf *out)
         buf_text(out, "Bearer ");
 }
 
-enum status jwt_scheme_write(const struct scheme_signing *s, struct buf *out)
+/* Like jwt_scheme_sign, without the header's prefix. */
+static enum status write_token(const struct scheme_signing *s, struct buf *out)
 {
     const struct scheme_policy *policy = s->policy;
     const char *secret = s->forged ? "not the endpoint's secret" : policy->secrets.of[0].text;
@@ -96,7 +97,7 @@ enum status jwt_scheme_write(const struct scheme_signing *s, struct buf *out)
 enum status jwt_scheme_sign(const struct scheme_signing *s, struct buf *out)
 {
     add_prefix(s->policy->scheme, out);
-    return jwt_scheme_write(s, out);
+    return write_token(s, out);
 }
 
 enum status jwt_renew_body(const struct scheme_signing *s, struct buf *body)
@@ -117,7 +118,7 @@ enum status jwt_renew_body(const struct scheme_signing *s, struct buf *body)
         own.token_header = jwt.header.data;
         own.token_claims = jwt.claims.data;
         buf_add(&renewed, body->data, (size_t)(at - body->data));
-        status = jwt_scheme_write(&own, &renewed);
+        status = write_token(&own, &renewed);
         buf_add(&renewed, at + old.len, body->len - (size_t)(at - body->data) - old.len);
         buf_release(body);
         *body = renewed;
