@@ -4,7 +4,6 @@
 #ifndef HOOKONCE_ADMIN_FINDINGS_H
 #define HOOKONCE_ADMIN_FINDINGS_H
 
-#include "common/buf.h"
 #include "common/text.h"
 #include "conf/conf.h"
 

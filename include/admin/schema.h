@@ -6,10 +6,7 @@
 #include "admin/repair.h"
 #include "common/compiler.h"
 #include "common/status.h"
-#include "conf/conf.h"
 #include "postgres/db.h"
-#include <stdbool.h>
-#include <stdint.h>
 
 /* A numbered file of db/migrations, built into the program (build/migrations.c). */
 struct migration {

@@ -9,7 +9,6 @@
 #include "common/compiler.h"
 #include "common/status.h"
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #define SITES_JOBS      4 /* sites served at once, by default */

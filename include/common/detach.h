@@ -2,7 +2,6 @@
 #ifndef HOOKONCE_DETACH_H
 #define HOOKONCE_DETACH_H
 
-#include "common/compiler.h"
 #include <stdbool.h>
 
 /* Points stdin, stdout and stderr to /dev/null: a web server sees the end of a response only when

@@ -6,7 +6,6 @@
 #define HOOKONCE_STOP_H
 
 #include "common/compiler.h"
-#include "common/status.h"
 #include <stdbool.h>
 
 /* Blocks the four signals, sets their handlers, ignores SIGPIPE. */

@@ -8,7 +8,6 @@
 #include "common/status.h"
 #include "provider/event.h"
 #include "provider/scheme.h"
-#include <stdbool.h>
 
 struct event_list {
     const struct verified *verified;

@@ -3,7 +3,6 @@
 #ifndef HOOKONCE_DURATIONS_H
 #define HOOKONCE_DURATIONS_H
 
-#include "common/buf.h"
 #include "conf/conf.h"
 #include "stats/record_list.h"
 

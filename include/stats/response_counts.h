@@ -8,7 +8,6 @@
 #ifndef HOOKONCE_RESPONSE_COUNTS_H
 #define HOOKONCE_RESPONSE_COUNTS_H
 
-#include "common/compiler.h"
 #include "common/status.h"
 #include "conf/conf.h"
 #include "postgres/db.h"

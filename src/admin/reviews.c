@@ -2,7 +2,6 @@
 
 #include "admin/events.h"
 #include "admin/reviews.sql.h"
-#include "common/audience.h"
 #include "inbox/receipt_codes.h"
 
 static const struct view_column columns[] = {

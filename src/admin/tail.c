@@ -14,7 +14,6 @@
 #include <json-c/json_object.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 enum { POLL_LIMIT_MS = 60000 };
 

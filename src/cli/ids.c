@@ -2,7 +2,6 @@
 
 #include "common/buf.h"
 #include "common/charset.h"
-#include "common/text.h"
 #include "common/transcode.h"
 
 #include <ctype.h>

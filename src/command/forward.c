@@ -1,7 +1,5 @@
 /* hookonce forward NAME: backfills a forward with stored events. */
 #include "admin/backfill.h"
-#include "admin/events.h"
-#include "admin/messages.h"
 #include "cli/cmd.h"
 #include "cli/names.h"
 #include "conf/tenant.h"
@@ -9,7 +7,6 @@
 #include "progress.h"
 
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 
 enum { REASON, SKIP };

@@ -2,7 +2,6 @@
 #include "outbox.h"
 
 #include "admin/attempts.h"
-#include "admin/events.h"
 #include "admin/messages.h"
 #include "admin/sinks.h"
 #include "admin/states.h"
@@ -12,7 +11,6 @@
 #include "common/text.h"
 
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -3,7 +3,11 @@
 #ifndef HOOKONCE_COMMAND_OUTBOX_H
 #define HOOKONCE_COMMAND_OUTBOX_H
 
+#include "admin/events.h"
+#include "admin/messages.h"
 #include "cli/cmd.h"
+
+#include <limits.h>
 
 /* The options of the list, retry and skip; the list has no OUTBOX_NOTE or later ones. */
 enum {

@@ -12,7 +12,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 enum { SHOW_MS = 200, SINCE_SECONDS = RECONCILE_DAYS * 86400 };

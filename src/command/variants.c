@@ -1,7 +1,6 @@
 /* hookonce variants: lists bodies that reused a key. variants apply processes one as its own event.
  */
 #include "admin/variants.h"
-#include "admin/audit.h"
 #include "admin/view.h"
 #include "cli/cmd.h"
 #include "cli/names.h"

@@ -7,7 +7,6 @@
 #include <openssl/err.h>
 #include <openssl/x509_vfy.h>
 #include <openssl/x509v3.h>
-#include <string.h>
 #include <unistd.h>
 
 enum { SKEW_SECONDS = 60 }; /* by which a pinned chain may be used outside its validity period */

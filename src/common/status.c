@@ -1,7 +1,6 @@
 #include "common/status.h"
 
 #include "common/audience.h"
-#include "common/compiler.h"
 
 /* Exit codes: 0 done, 1 failed, 2 usage, 3 configuration, 4 database; ST_CHECK_* have those of
  * monitoring plugins. */

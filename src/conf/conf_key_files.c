@@ -4,7 +4,6 @@
 #include "provider/keyset.h"
 
 #include <errno.h>
-#include <string.h>
 #include <unistd.h>
 
 /* Reports what was found wrong with a value, if anything. Returns whether it is usable. */

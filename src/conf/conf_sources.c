@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 bool conf_absolute_path(const char *path, char out[CONF_PATH_MAX])
 {

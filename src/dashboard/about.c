@@ -4,9 +4,7 @@
 
 #include "admin/search.h"
 #include "common/text.h"
-#include "events.h"
 #include "export.h"
-#include "html.h"
 #include "table.h"
 #include "ui.h"
 

@@ -6,7 +6,6 @@
 #include "admin/sinks.h"
 #include "child.h"
 #include "common/text.h"
-#include "events.h"
 #include "html.h"
 #include "ui.h"
 

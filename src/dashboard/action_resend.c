@@ -7,7 +7,6 @@
 #include "common/text.h"
 
 #include <stdio.h>
-#include <time.h>
 
 /* The form's fields. The confirmation repeats both times in UTC, so that it means the same period
  * later, and events that arrive meanwhile do not change the selection. */

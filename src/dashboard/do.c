@@ -5,7 +5,6 @@
 #include "common/clock.h"
 #include "html.h"
 #include "snooze.h"
-#include "ui.h"
 
 #include <string.h>
 

@@ -4,7 +4,6 @@
 #include "html.h"
 #include "ui.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 

@@ -6,8 +6,6 @@
 
 #include "admin/states.h"
 #include "common/buf.h"
-#include "common/compiler.h"
-#include "common/status.h"
 #include "conf/conf.h"
 #include "fields.h"
 #include "http/http.h"

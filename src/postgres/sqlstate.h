@@ -6,7 +6,6 @@
 #include "common/status.h"
 #include "postgres/db.h"
 #include <stdbool.h>
-#include <stddef.h>
 
 /* Returns the status of a failed statement. sqlstate may be NULL: the connection broke. */
 enum status sqlstate_classify(const char *sqlstate);

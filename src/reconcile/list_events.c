@@ -7,7 +7,6 @@
 #include "common/stop.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum { BATCH = 100 /* events compared in one query */ };
 

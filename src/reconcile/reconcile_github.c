@@ -4,7 +4,6 @@
  * REST API: repository webhook deliveries, best practices.) */
 #include "reconcile_internal.h"
 
-#include "common/clock.h"
 #include "common/jsonpath.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"

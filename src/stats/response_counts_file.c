@@ -14,14 +14,12 @@
 #include "common/runtime_dir.h"
 #include "conf/session.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 enum { LOCK_TRIES = 20, LOCK_TRY_MS = 5, PATH_LEN = RUNTIME_DIR_MAX, PLACE_MAX = 1 << 17 };

@@ -2,7 +2,6 @@
 #include "rules.h"
 
 #include "admin/health/causes.sql.h"
-#include "admin/sql.h"
 #include "admin/view.h"
 #include "common/audience.h"
 #include "inbox/receipt.h"

@@ -5,7 +5,6 @@
 #include "rules.h"
 
 #include "admin/health/lapses.sql.h"
-#include "conf/near_miss.h"
 #include "inbox/handler.h"
 
 #include <string.h>

@@ -1,6 +1,5 @@
 #include "doctor.h"
 
-#include "cli/cmd.h"
 #include "cli/print.h"
 #include "common/audience.h"
 #include "common/jsonbuild.h"

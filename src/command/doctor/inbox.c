@@ -8,7 +8,6 @@
 #include "reconcile/reconcile.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* Returns whether cron stands in for the daemons. If it has stopped, a finding says so. */

@@ -3,7 +3,6 @@
 #include "common/user.h"
 #include "doctor.h"
 
-#include <string.h>
 #include <unistd.h>
 
 enum { USER, SINKS };

@@ -2,7 +2,6 @@
 
 #include "cli/cmd.h"
 #include "common/digest.h"
-#include "common/encode.h"
 #include "common/random.h"
 #include "provider/event_list.h"
 

@@ -4,7 +4,6 @@
 
 #include "common/compiler.h"
 #include <stdbool.h>
-#include <stddef.h>
 
 #define WEB_RESPONDER_SOCKET "/run/hookonce/hookonce.sock"
 #define WEB_DASHBOARD_SOCKET "/run/hookonce/page.sock"

@@ -7,7 +7,6 @@
 #include "outbox/sink/route.sql.h"
 #include "outbox/sink/state.sql.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum { HOLD_NAME, HOLD_PAUSED, HOLD_GONE, HOLD_SINCE, HOLD_NOW, HOLD_DETAIL };

@@ -7,7 +7,6 @@
 #include "provider/redelivery.h"
 
 #include <limits.h>
-#include <stdio.h>
 #include <string.h>
 
 enum { SHORT_DIGEST = 16 };

@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 struct json_object *field_get(struct json_object *object, const char *name)
 {

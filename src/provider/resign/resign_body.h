@@ -2,7 +2,6 @@
 #ifndef HOOKONCE_RESIGN_BODY_H
 #define HOOKONCE_RESIGN_BODY_H
 
-#include "provider/field.h"
 #include "provider/payload.h"
 #include "provider/resign.h"
 
