@@ -1,5 +1,5 @@
 /* names.h: finds the command that the user typed, or may have meant, and reports the name of an
- * endpoint or a forward that the configuration does not have. */
+ * endpoint, a forward or a provider that does not exist. */
 #ifndef HOOKONCE_NAMES_H
 #define HOOKONCE_NAMES_H
 
@@ -24,5 +24,8 @@ void names_warn(enum names_kind kind, const struct conf *conf, const char *name)
 /* For a command that goes on, because a removed endpoint may still have events: calls
  * names_warn if c->conf lacks the endpoint, and returns whether it did. name may be NULL. */
 bool names_warn_endpoint(const struct command *c, const char *name);
+
+/* Reports that a provider is unknown, and which one may be meant. Returns ST_USAGE. */
+enum status names_unknown_provider(const char *provider);
 
 #endif

@@ -1,6 +1,7 @@
 #include "cli/names.h"
 
 #include "common/audience.h"
+#include "conf/preset.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -159,4 +160,15 @@ bool names_warn_endpoint(const struct command *c, const char *name)
         return false;
     names_warn(NAMES_ENDPOINT, c->conf, name);
     return true;
+}
+
+enum status names_unknown_provider(const char *provider)
+{
+    struct buf wrong;
+
+    buf_init(&wrong, CONF_ERROR_MAX);
+    preset_unknown(provider, &wrong);
+    (void)cmd_fail(ST_USAGE, "%s %s", provider, buf_failed(&wrong) ? "is unknown" : wrong.data);
+    buf_release(&wrong);
+    return ST_USAGE;
 }

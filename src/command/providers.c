@@ -1,6 +1,6 @@
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "cli/print.h"
-#include "command/send/signer.h"
 #include "common/jsonbuild.h"
 #include "common/text.h"
 #include "conf/preset.h"
@@ -404,10 +404,8 @@ static enum status read_providers(const struct command *c, struct provider *prov
     char error[CONF_ERROR_MAX];
     enum status status;
 
-    if (preset == NULL) {
-        signer_unknown(c->args[0]);
-        return ST_USAGE;
-    }
+    if (preset == NULL)
+        return names_unknown_provider(c->args[0]);
     for (size_t n = 0; preset != NULL && n < SHOWN_MAX; preset = preset_at(++n)) {
         providers[*count].preset = preset;
         status = conf_provider(preset, &providers[(*count)++].conf, error);

@@ -31,17 +31,6 @@ static enum status read_secret(const char *path, struct buf *text)
     return status == ST_OK ? pem_from_file(text) : status;
 }
 
-enum status signer_unknown(const char *provider)
-{
-    struct buf wrong;
-
-    buf_init(&wrong, CONF_ERROR_MAX);
-    preset_unknown(provider, &wrong);
-    (void)cmd_fail(ST_USAGE, "%s %s", provider, buf_failed(&wrong) ? "is unknown" : wrong.data);
-    buf_release(&wrong);
-    return ST_USAGE;
-}
-
 /* Loads the provider's signature scheme. The caller sets the secret and the URL. */
 static enum status known_policy(const char *provider, struct signer *signer)
 {
@@ -53,7 +42,7 @@ static enum status known_policy(const char *provider, struct signer *signer)
         return cmd_fail(ST_USAGE, "provider %s is defined in the configuration: use --endpoint",
                         provider);
     if (preset == NULL)
-        return signer_unknown(provider);
+        return names_unknown_provider(provider);
     status = conf_provider(preset, &signer->conf, error);
     return status == ST_OK ? ST_OK : cmd_fail(status, "%s", error);
 }

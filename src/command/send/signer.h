@@ -33,8 +33,6 @@ enum status signer_of(struct signer *signer, const char *provider, const char *s
                       const char *endpoint, const char *config) MUST_CHECK;
 /* Fails, with the reason on stderr, if the endpoint has no secret to sign with. */
 enum status signer_check(const struct conf_endpoint *e) MUST_CHECK;
-/* Says on stderr that the provider is unknown, and which provider may be meant. */
-enum status signer_unknown(const char *provider);
 /* Loads a known provider's event format, without a secret. */
 enum status signer_shape(struct signer *signer, const char *provider) MUST_CHECK;
 /* Warns about --id, --type and --time if the provider has no use for them. */

@@ -1,4 +1,5 @@
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "common/clock.h"
 #include "overrides.h"
 #include "provider/event.h"
@@ -51,7 +52,7 @@ static void list_types(const char *provider)
 static enum status trigger_list(const char *provider)
 {
     if (preset_find(provider) == NULL)
-        return signer_unknown(provider);
+        return names_unknown_provider(provider);
     if (sample_at(provider, 0) == NULL)
         return cmd_fail(ST_USAGE,
                         "no sample events for provider %s: specify a type to send a minimal event",

@@ -1,6 +1,6 @@
 #include "endpoint.h"
 
-#include "command/send/signer.h"
+#include "cli/names.h"
 #include "database.h"
 #include "web_server.h"
 
@@ -21,7 +21,7 @@ static bool is_one_word(const char *text)
 enum status endpoint_check(const struct endpoint_options *options)
 {
     if (preset_find(options->provider) == NULL)
-        return signer_unknown(options->provider);
+        return names_unknown_provider(options->provider);
     if (options->forward == NULL)
         return options->once ? cmd_fail(ST_USAGE, "--once needs --forward URL") : ST_OK;
     if (!conf_is_url(options->forward) || !is_one_word(options->forward))
