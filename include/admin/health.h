@@ -57,13 +57,13 @@ struct queue_stats {
     int64_t unprocessed;      /* events, including dead letters */
     int64_t dead, test_dead;  /* dead letters, and the test events among them */
     int64_t oldest_seconds;   /* of the unprocessed events, without dead letters */
-    int64_t failing;          /* events that will be retried */
+    int64_t retrying;         /* events that will be retried */
     int64_t held;             /* events of paused endpoints */
     int64_t due, due_seconds; /* events that wait for a worker, and the longest wait */
     int64_t hour_events, hour_duplicates;
     int64_t other_versions; /* events in an unusual API version, among the hour's newest 1000 */
     int64_t reviews;        /* open */
-    int64_t outbox_waiting, outbox_dead;
+    int64_t outbox_unsent, outbox_dead;
     int64_t unsent_seconds;                  /* of the oldest message that can be sent */
     int64_t outbox_ignored, ignored_seconds; /* messages that match no sink, and the oldest */
     int64_t workers, dispatchers;

@@ -18,8 +18,8 @@ enum status sinks_resume(struct db *db, const char *name, struct actor *actor,
 /* The state of the outbox for one sink. */
 struct sink_backlog {
     const char *name;
-    int64_t waiting; /* messages that the sink lacks, retrying and dead-lettered ones included */
-    int64_t failing;
+    int64_t unsent; /* messages that the sink lacks, retrying and dead-lettered ones included */
+    int64_t retrying;
     int64_t dead;
     int64_t oldest_seconds; /* of the oldest message that is neither dead-lettered nor blocked */
 };

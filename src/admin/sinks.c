@@ -37,7 +37,7 @@ enum {
     EVENT_TYPE,
     FINISHED_SINKS,
     UNSENT,
-    FAILING,
+    RETRYING,
     DEAD_LETTERED,
     OLDEST_SECONDS,
     SINK
@@ -59,8 +59,8 @@ static void sum_up(const struct conf_sink *sink, const struct db_rows *rows,
     for (int row = 0; row < db_rows_count(rows); row++) {
         if (!is_for(sink, rows, row))
             continue;
-        sum->waiting += db_number(rows, row, UNSENT);
-        sum->failing += db_number(rows, row, FAILING);
+        sum->unsent += db_number(rows, row, UNSENT);
+        sum->retrying += db_number(rows, row, RETRYING);
         sum->dead += db_number(rows, row, DEAD_LETTERED);
         if (db_number(rows, row, OLDEST_SECONDS) > sum->oldest_seconds)
             sum->oldest_seconds = db_number(rows, row, OLDEST_SECONDS);

@@ -199,7 +199,7 @@ static const struct cmd cmd_outbox_retry = {
 
 enum status outbox_skip_check(struct command *c)
 {
-    static const char *const finished[] = {"published", "skipped"};
+    static const char *const finished[] = {STATE_DELIVERED, "skipped"};
 
     for (size_t i = 0; i < ARRAY_LEN(finished); i++) {
         if (names_state(c, finished[i]))

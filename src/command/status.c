@@ -75,7 +75,7 @@ static void print_backlog(const char *name, const struct sink_backlog *backlog)
 
     printf("  %-10s%8" PRId64 "   unsent, oldest pending %s, %" PRId64 " retrying, %" PRId64
            " dead-lettered\n",
-           name, backlog->waiting, text_age(backlog->oldest_seconds, age), backlog->failing,
+           name, backlog->unsent, text_age(backlog->oldest_seconds, age), backlog->retrying,
            backlog->dead);
 }
 
@@ -83,7 +83,7 @@ static void print_outbox(const struct health *health)
 {
     if (conf_only_forwards(health->conf))
         return;
-    printf("outbox      %8" PRId64 "   unsent\n", health_other_messages(health).waiting);
+    printf("outbox      %8" PRId64 "   unsent\n", health_other_messages(health).unsent);
     for (int i = 0; i < health->sink_count; i++) {
         if (health->conf->sinks[i].forwarded == NULL)
             print_backlog(health->sinks[i].name, &health->sinks[i]);

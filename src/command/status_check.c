@@ -70,9 +70,9 @@ static void print_figures(const struct health *h)
         printf(", but %s", failing);
     printf(" | waiting=%" PRId64, q->unprocessed - q->dead);
     print_with_thresholds("due", q->due_seconds, "s", t->warn_age, t->crit_age);
-    printf(" failing=%" PRId64 " resting=%" PRId64, q->failing, q->dead);
+    printf(" failing=%" PRId64 " resting=%" PRId64, q->retrying, q->dead);
     print_with_thresholds("reviews", q->reviews, "", t->warn_reviews, t->crit_reviews);
-    printf(" outbox=%" PRId64, q->outbox_waiting);
+    printf(" outbox=%" PRId64, q->outbox_unsent);
     print_with_thresholds("unsent", q->unsent_seconds, "s", t->warn_age, t->crit_age);
     print_with_thresholds("failed", h->hour_failed, "", t->warn_failed, t->crit_failed);
     printf(" refused=%" PRId64 ";%" PRId64, h->hour_rejected,

@@ -14,12 +14,12 @@
 enum { SITES_IN_LINE = 8, FINDING_COLUMNS = 200 };
 
 /* A site's process prints the columns from VERDICT on, separated by tabs. */
-enum { SITE, VERDICT, WAITING, FAILING, DEAD, REVIEWS, OUTBOX, WORKERS, FINDING, COLUMNS };
+enum { SITE, VERDICT, PENDING, RETRYING, DEAD, REVIEWS, OUTBOX, WORKERS, FINDING, COLUMNS };
 static const struct text_column columns[COLUMNS] = {
     [SITE] = {.title = "site"},
     [VERDICT] = {.title = "status"},
-    [WAITING] = {.title = "pending", .right = 1},
-    [FAILING] = {.title = "retrying", .right = 1},
+    [PENDING] = {.title = "pending", .right = 1},
+    [RETRYING] = {.title = "retrying", .right = 1},
     [DEAD] = {.title = "dead-lettered", .right = 1},
     [REVIEWS] = {.title = "reviews", .right = 1},
     [OUTBOX] = {.title = "unsent", .right = 1},
@@ -29,7 +29,7 @@ static const struct text_column columns[COLUMNS] = {
 
 /* The labels of the performance data, which scripts read. */
 static const char *const check_labels[] = {
-    [WAITING] = "waiting", [FAILING] = "failing", [DEAD] = "resting",
+    [PENDING] = "waiting", [RETRYING] = "failing", [DEAD] = "resting",
     [REVIEWS] = "reviews", [OUTBOX] = "outbox",
 };
 
@@ -58,8 +58,8 @@ enum status status_print_row(const struct health *health, enum status_format for
     printf("%s\t", findings_verdict(list));
     if (health->failure == ST_OK)
         printf("%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t",
-               q->unprocessed - q->dead - q->held, q->failing, q->dead, q->reviews,
-               q->outbox_waiting, q->workers);
+               q->unprocessed - q->dead - q->held, q->retrying, q->dead, q->reviews,
+               q->outbox_unsent, q->workers);
     else
         fputs("-\t-\t-\t-\t-\t-\t", stdout);
     if (list->verdict == SEVERITY_OK && findings_failing(list, NULL) != NULL) {
@@ -94,7 +94,7 @@ static void read_row(const struct site_entry *site, struct row *row)
         row->cells[column] = strsep(&rest, "\t");
     if (row->cells[FINDING] != NULL)
         return;
-    for (int column = WAITING; column < FINDING; column++)
+    for (int column = PENDING; column < FINDING; column++)
         row->cells[column] = "-";
     row->cells[VERDICT] = severity_name(SEVERITY_CRITICAL);
     row->cells[FINDING] = site_error(site);
@@ -156,7 +156,7 @@ static enum status print_check(const struct row *rows, int count)
     printf(" | sites=%d", count);
     for (size_t s = 0; s < ARRAY_LEN(states); s++)
         printf(" %s=%d", states[s].label, count_state(rows, count, states[s].state));
-    for (int column = WAITING; column <= OUTBOX; column++) {
+    for (int column = PENDING; column <= OUTBOX; column++) {
         unsigned long long sum = 0;
 
         for (int i = 0; i < count; i++)

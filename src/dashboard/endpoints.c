@@ -71,7 +71,7 @@ void traffic_read(const struct health *health, const struct db_rows *rows, const
         const struct conf_endpoint *source = health->conf->sinks[i].forwarded;
 
         if (source != NULL && (endpoint == NULL || tenant_same_section(source->name, endpoint)))
-            traffic->retrying_forwards += health->sinks[i].failing;
+            traffic->retrying_forwards += health->sinks[i].retrying;
     }
 }
 
@@ -262,10 +262,10 @@ void sink_badge(struct buf *out, const struct sink_backlog *sink, enum sink_stat
 {
     if (state != SINK_ACTIVE)
         ui_badge(out, state == SINK_GONE ? TONE_BAD : TONE_WARN, sink_state_name(state));
-    else if (sink->failing + sink->dead > 0)
+    else if (sink->retrying + sink->dead > 0)
         ui_badge(out, TONE_BAD, "Failing");
     else
-        ui_badge(out, sink->waiting > 0 ? TONE_INFO : TONE_GOOD, sink_state_name(state));
+        ui_badge(out, sink->unsent > 0 ? TONE_INFO : TONE_GOOD, sink_state_name(state));
 }
 
 void pause_form(struct page *p, const struct health *health, const char *endpoint)

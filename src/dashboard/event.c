@@ -5,6 +5,7 @@
 #include "admin/audit.h"
 #include "admin/events.h"
 #include "admin/reviews.h"
+#include "admin/states.h"
 #include "admin/timeline.h"
 #include "admin/variants.h"
 #include "common/buf.h"
@@ -36,13 +37,13 @@ static const struct kind {
     {"booked", "Same transaction as the receipt", "Committed", .tone = TONE_GOOD},
     {"applied", "In the application's own transaction", "Applied once", .tone = TONE_GOOD},
     {"contradiction", "Replay it, or resolve its review", "Needs review", .tone = TONE_WARN},
-    {"published", NULL, "Delivered", TONE_GOOD, true},
+    {STATE_DELIVERED, NULL, "Delivered", TONE_GOOD, true},
     {"duplicate", "Acknowledged, and not applied again", "Duplicate", .tone = TONE_PLAIN},
     /* An event's words for these states are not a forward's, so only the step's text names them. */
     {.name = "processed"},
     {.name = "ignored"},
-    {.name = "working"},
-    {.name = "waiting"},
+    {.name = STATE_RUNNING},
+    {.name = STATE_PENDING},
 };
 
 static struct kind find_kind(const char *name)
@@ -144,10 +145,11 @@ static void add_actions(struct page *p, const struct shown *e)
 /* Ends the timeline of an event that was not applied with the reason and the possible actions. */
 static void add_outlook(struct page *p, const struct shown *e, const char *error)
 {
-    const char *title = has_state(e, "resting")   ? "No further attempt is scheduled"
-                        : has_state(e, "paused")  ? "It is held until its endpoint is resumed"
-                        : has_state(e, "failing") ? "It will be retried automatically"
-                                                  : "A retry uses the current handlers and filters";
+    const char *title = has_state(e, STATE_DEAD) ? "No further attempt is scheduled"
+                        : has_state(e, "paused") ? "It is held until its endpoint is resumed"
+                        : has_state(e, STATE_RETRYING)
+                            ? "It will be retried automatically"
+                            : "A retry uses the current handlers and filters";
 
     ui_row(&p->html, TONE_PLAIN, NULL, title);
     buf_text(&p->html, "<small>");
@@ -214,7 +216,7 @@ static void add_timeline(struct page *p, const struct shown *e)
         offer_skipped(p, e);
     if (has_outlook(e))
         add_outlook(p, e, list.last_error);
-    else if (has_state(e, "waiting working"))
+    else if (has_state(e, STATE_PENDING " " STATE_RUNNING))
         add_queued(p, e);
     else if (is_redacted(e))
         html_element(&p->html, "p", "Its payload was purged or erased, so it cannot be replayed.");

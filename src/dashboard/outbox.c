@@ -83,11 +83,11 @@ static void add_sink(struct page *p, const struct conf_sink *configured,
     add_held_tenants(out, sink->name, holds);
     html_cell(out, "state", "state");
     sink_badge(out, sink, hold.state);
-    ui_count_cell(out, "unsent", sink->waiting, false);
-    ui_count_cell(out, "retrying", sink->failing, true);
+    ui_count_cell(out, "unsent", sink->unsent, false);
+    ui_count_cell(out, "retrying", sink->retrying, true);
     ui_count_cell(out, "dead-lettered", sink->dead, true);
     html_cell(out, "oldest", "n");
-    if (sink->waiting > 0)
+    if (sink->unsent > 0)
         buf_text(out, text_age(sink->oldest_seconds, age));
     html_cell(out, "", "w");
     page_action(p, active ? "pause" : "resume", active ? "Pause" : "Resume", "sink", sink->name);

@@ -140,7 +140,7 @@ static void add_outbox_stat(struct buf *out, const struct health *health)
     char note[HTML_PHRASE_MAX];
 
     if (health->sink_count > 0 && !conf_only_forwards(health->conf))
-        ui_stat_count(out, "Waiting in the outbox", messages.waiting - messages.dead,
+        ui_stat_count(out, "Waiting in the outbox", messages.unsent - messages.dead,
                       html_phrase("and # dead-lettered", messages.dead, NULL, note));
 }
 

@@ -77,7 +77,7 @@ static bool only_stopped_sinks_fail(const struct health *h)
     bool any_stopped = false;
 
     for (int i = 0; i < h->sink_count; i++) {
-        if (h->sinks[i].failing > 0 && !sink_is_stopped(h, h->sinks[i].name))
+        if (h->sinks[i].retrying > 0 && !sink_is_stopped(h, h->sinks[i].name))
             return false;
     }
     for (int i = 0; i < h->holds.count; i++)

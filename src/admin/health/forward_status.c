@@ -96,11 +96,11 @@ bool forward_status_at(const struct health *h, const struct conf_endpoint *endpo
 
 struct sink_backlog health_other_messages(const struct health *h)
 {
-    struct sink_backlog rest = {.waiting = h->queues.outbox_waiting, .dead = h->queues.outbox_dead};
+    struct sink_backlog rest = {.unsent = h->queues.outbox_unsent, .dead = h->queues.outbox_dead};
 
     for (int i = 0; i < h->sink_count; i++) {
         if (h->conf->sinks[i].forwarded != NULL) {
-            rest.waiting -= h->sinks[i].waiting;
+            rest.unsent -= h->sinks[i].unsent;
             rest.dead -= h->sinks[i].dead;
         }
     }

@@ -42,7 +42,7 @@ static void add_figures(struct jsonbuild root, const struct health *h)
     const struct queue_stats *q = &h->queues;
 
     jsonbuild_number(root, "unprocessed", q->unprocessed);
-    jsonbuild_number(root, "failing", q->failing);
+    jsonbuild_number(root, "failing", q->retrying);
     jsonbuild_number(root, "resting", q->dead);
     jsonbuild_number(root, "paused", q->held);
     jsonbuild_number(root, "oldest_seconds", q->oldest_seconds);
@@ -50,7 +50,7 @@ static void add_figures(struct jsonbuild root, const struct health *h)
     jsonbuild_number(root, "reviews", q->reviews);
     jsonbuild_number(root, "hour_events", q->hour_events);
     jsonbuild_number(root, "hour_duplicates", q->hour_duplicates);
-    jsonbuild_number(root, "outbox_waiting", q->outbox_waiting);
+    jsonbuild_number(root, "outbox_waiting", q->outbox_unsent);
     jsonbuild_number(root, "outbox_ignored", q->outbox_ignored);
     jsonbuild_number(root, "unsent_seconds", q->unsent_seconds);
     jsonbuild_number(root, "workers", q->workers);
@@ -72,8 +72,8 @@ static void add_sinks(struct jsonbuild list, const struct health *h)
         struct jsonbuild item = jsonbuild_object(list, NULL);
 
         jsonbuild_text(item, "name", s->name);
-        jsonbuild_number(item, "waiting", s->waiting);
-        jsonbuild_number(item, "failing", s->failing);
+        jsonbuild_number(item, "waiting", s->unsent);
+        jsonbuild_number(item, "failing", s->retrying);
         jsonbuild_number(item, "resting", s->dead);
         jsonbuild_number(item, "oldest_seconds", s->oldest_seconds);
     }

@@ -99,7 +99,7 @@ static void add_queues(struct buf *out, const struct queue_stats *s)
 {
     add_number(out, "hookonce_due_seconds", "How long the oldest unclaimed receipt has been due.",
                s->due_seconds);
-    add_number(out, "hookonce_messages", "Unpublished outbox messages.", s->outbox_waiting);
+    add_number(out, "hookonce_messages", "Unpublished outbox messages.", s->outbox_unsent);
     add_number(out, "hookonce_messages_ignored", "Messages that match no sink.", s->outbox_ignored);
     add_number(out, "hookonce_unsent_seconds", "Age of the oldest unsent message.",
                s->unsent_seconds);
@@ -240,8 +240,8 @@ static void add_sinks(struct buf *out, const struct sink_backlog *sinks, int cou
                    "%s{sink=\"%s\",state=\"failing\"} %" PRId64
                    "\n%s{sink=\"%s\",state=\"resting\"} %" PRId64
                    "\n%s{sink=\"%s\",state=\"waiting\"} %" PRId64 "\n",
-                   name, s->name, s->failing, name, s->name, s->dead, name, s->name,
-                   s->waiting - s->failing - s->dead);
+                   name, s->name, s->retrying, name, s->name, s->dead, name, s->name,
+                   s->unsent - s->retrying - s->dead);
     }
     add_head(out, age, "gauge", "Age of the oldest message not yet delivered to a sink.");
     for (int i = 0; i < count; i++)

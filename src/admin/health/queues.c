@@ -215,13 +215,13 @@ static void evaluate_due_events(struct health *h)
 }
 
 /* The columns of queues_tenants. */
-enum { TENANT_NAME, TENANT_WAITING, TENANT_SECONDS };
+enum { TENANT_NAME, TENANT_UNSENT, TENANT_SECONDS };
 
 static struct sink_backlog backlog_of_tenant(const struct db_rows *tenants, const char *name)
 {
     for (int row = 0; row < db_rows_count(tenants); row++) {
         if (strcmp(db_value(tenants, row, TENANT_NAME), name) == 0)
-            return (struct sink_backlog){.waiting = db_number(tenants, row, TENANT_WAITING),
+            return (struct sink_backlog){.unsent = db_number(tenants, row, TENANT_UNSENT),
                                          .oldest_seconds = db_number(tenants, row, TENANT_SECONDS)};
     }
     return (struct sink_backlog){0};
@@ -249,7 +249,7 @@ static enum severity severity_of_backlog(const struct health *h, int64_t seconds
 static void evaluate_hold(struct health *h, const struct sink_hold *hold,
                           struct sink_backlog backlog)
 {
-    struct finding f = {.subject = hold->name, .since = hold->since, .count = backlog.waiting};
+    struct finding f = {.subject = hold->name, .since = hold->since, .count = backlog.unsent};
 
     f.code = hold->state == SINK_PAUSED ? FINDING_SINK_PAUSED : FINDING_SINK_GONE;
     f.severity = severity_of_backlog(h, backlog.oldest_seconds);
@@ -321,7 +321,7 @@ static bool has_own_cause(const struct health *h, const struct finding *late)
 static bool waits_for_turns(const struct conf_sink *sink, struct sink_backlog backlog)
 {
     return conf_sink_takes_turns(sink) && sink->rate.count == 0 &&
-           backlog.waiting > backlog.dead + backlog.failing;
+           backlog.unsent > backlog.dead + backlog.retrying;
 }
 
 /* sink: one that takes forwards; NULL for all other messages. slowest: the index of the sink of the
@@ -335,7 +335,7 @@ static void evaluate_delay(struct health *h, const char *sink, int slowest,
         backlog.oldest_seconds < q->unsent_seconds ? backlog.oldest_seconds : q->unsent_seconds;
     struct finding late = {.code = FINDING_MESSAGES_OVERDUE,
                            .subject = "outbox",
-                           .count = backlog.waiting - backlog.dead,
+                           .count = backlog.unsent - backlog.dead,
                            .severity = severity_of_backlog(h, seconds),
                            .since = h->now - seconds};
 
