@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "common/text.h"
 #include "outbox/queue/record.sql.h"
+#include "outbox/queue/sweep.sql.h"
 #include "outbox/review_reasons.h"
 #include "outbox/sink_state.h"
 #include "recovery.h"
@@ -300,4 +301,23 @@ enum status sink_queue_hold(struct db *db, const struct attempt *a)
     if (status == ST_DB_SQL) /* its result must still be recorded */
         log_say("cannot hold %s %s: %s", conf_sink_noun(a->sink), name, db_error(db));
     return status == ST_DB_SQL ? ST_OK : status;
+}
+
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,
+                             const struct conf *conf, int *dead)
+{
+    struct buf limits;
+    const struct jsonbuild root = jsonbuild_new_object(&limits);
+    enum status status;
+
+    *dead = 0;
+    for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
+        if (s->wrong == NULL)
+            jsonbuild_number(root, s->name, outbox_max_attempts(policy, s));
+    }
+    status = buf_status(&limits, ST_NOMEM);
+    if (status == ST_OK)
+        status = sink_queue_count(db, SQL(sink_queue_sweep, .limits = JSON(limits.data)), dead);
+    buf_release(&limits);
+    return status;
 }

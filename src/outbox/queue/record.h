@@ -19,4 +19,8 @@ enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
 /* Throttles an attempt's destination, or marks it as gone, as attempt_hold_seconds says. */
 enum status sink_queue_hold(struct db *db, const struct attempt *a) MUST_CHECK;
 
+/* Dead-letters the deliveries to conf's sinks that have no attempt left; *dead counts them. */
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,
+                             const struct conf *conf, int *dead) MUST_CHECK;
+
 #endif
