@@ -79,7 +79,7 @@ enum status variants_promote(struct db *db, int64_t id, const struct event *even
                           .account = TEXT(event->account), .livemode = BOOL(event->livemode)),
                       count);
     if (status == ST_OK && *count > 0 && endpoint != NULL && endpoint->forwards.count > 0)
-        status = forward_create(db, endpoint, NULL, event->id, forwards);
+        status = forward_create(db, endpoint, event->id, forwards);
     if (status == ST_OK)
         status = variants_resolve_reviews(db);
     return audit_end(db, actor, status, count);

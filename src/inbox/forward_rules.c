@@ -97,14 +97,14 @@ void forward_filter_digests(const struct conf_sink *sink, struct buf *out)
 static const char create_sql[] = "SELECT count(*) FROM hookonce_forward($1, $2, ARRAY[$3], $4)";
 
 enum status forward_create(struct db *db, const struct conf_endpoint *endpoint,
-                           const struct conf_sink *only, const char *event_id, int64_t *count)
+                           const char *event_id, int64_t *count)
 {
     struct db_params params = {0};
     struct buf rules;
     enum status status;
 
     buf_init(&rules, INT_MAX);
-    forward_rules(endpoint, only, &rules);
+    forward_rules(endpoint, NULL, &rules);
     db_text(&params, endpoint->policy.scheme->provider);
     db_text(&params, endpoint->name);
     db_text(&params, event_id);

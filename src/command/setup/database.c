@@ -76,7 +76,7 @@ static enum status make(const struct setup *s, struct db *db, const char *sql, c
     if (status != ST_OK)
         return cmd_db_fail(db, status);
     if (db_rows_count(rows) == 0)
-        setup_kept(s, "the %s %s", what, name);
+        setup_kept("the %s %s", what, name);
     else if (!s->dry)
         status = db_script(db, db_value(rows, 0, DB_ONLY_COLUMN));
     if (status != ST_OK)
@@ -113,7 +113,7 @@ static enum status make_tables(const struct setup *s, struct db *db, const char 
         return status;
     if (schema_version(db) == newest && schema_check(db, &repair) == ST_OK &&
         repair.objects[0] == '\0')
-        setup_kept(s, "the tables, at version %d", newest);
+        setup_kept("the tables, at version %d", newest);
     else if (s->dry)
         setup_created(s, "the tables, at version %d", newest);
     else

@@ -235,7 +235,7 @@ static enum status write_secret(const struct setup *s, const char *path, bool *n
 
     *new = access(path, F_OK) != 0;
     if (s->secret.len == 0 || file_holds(path, &s->secret)) {
-        setup_kept(s, "%s", path);
+        setup_kept("%s", path);
         return ST_OK;
     }
     status = *new ? ST_OK : keep_old_secret(s, path);
@@ -520,7 +520,7 @@ static enum status update_forward(const struct setup *s, struct buf *text)
     else if (new_url)
         setup_changed(s, "the URL that the endpoint %s forwards to", e->name);
     else
-        setup_kept(s, "the forward of the endpoint %s", e->name);
+        setup_kept("the forward of the endpoint %s", e->name);
     if (new_once)
         setup_created(s, "once = on for the endpoint %s", e->name);
     return ST_OK;
@@ -531,7 +531,7 @@ static enum status extend_endpoint(const struct setup *s, struct buf *text)
 {
     enum status status;
 
-    setup_kept(s, "the endpoint %s on %s in %s", s->name, s->path, s->conf);
+    setup_kept("the endpoint %s on %s in %s", s->name, s->path, s->conf);
     status = s->forward != NULL || s->once ? update_forward(s, text) : ST_OK;
     return status == ST_OK ? renew_secret(s, s->existing) : status;
 }
@@ -588,7 +588,7 @@ enum status setup_operator(const struct setup *s)
     enum status status = setup_load_conf(s, &conf);
 
     if (status == ST_OK && conf != NULL && conf->dashboard_operators != NULL) {
-        setup_kept(s, "dashboard_operators = %s; other logins are read-only",
+        setup_kept("dashboard_operators = %s; other logins are read-only",
                    conf->dashboard_operators);
     } else if (status == ST_OK) {
         status = s->dry ? ST_OK : add_global(s, "dashboard_operators", s->login);

@@ -98,7 +98,7 @@ enum status setup_scripts(const struct setup *s)
     for (const struct shipped_file *f = files; status == ST_OK && f < files + ARRAY_LEN(files);
          f++) {
         if (access(f->path, F_OK) == 0)
-            setup_kept(s, "%s", f->path);
+            setup_kept("%s", f->path);
         else if (s->dry || (status = copy(s, f)) == ST_OK)
             setup_created(s, "%s, %s", f->path, f->purpose);
     }

@@ -96,7 +96,7 @@ enum status setup_login(const struct setup *s)
     enum status status = read_users(&users);
 
     if (status == ST_OK && users.len > 0 && has_login(users.data, s->login))
-        setup_kept(s, "the dashboard login %s in %s", s->login, WEB_USERS);
+        setup_kept("the dashboard login %s in %s", s->login, WEB_USERS);
     else if (status == ST_OK && s->dry)
         setup_created(s, "the dashboard login %s in %s", s->login, WEB_USERS);
     else if (status == ST_OK)

@@ -51,7 +51,7 @@ void setup_changed(const struct setup *s, const char *format, ...)
     va_end(args);
 }
 
-void setup_kept(const struct setup *s UNUSED, const char *format, ...)
+void setup_kept(const char *format, ...)
 {
     va_list args;
 
@@ -95,7 +95,7 @@ enum status setup_user(const struct setup *s)
                                 NULL};
 
     if (getpwnam(s->user) != NULL) {
-        setup_kept(s, "the user %s", s->user);
+        setup_kept("the user %s", s->user);
         return ST_OK;
     }
     if (!s->dry && setup_run_program(argv) != ST_OK)

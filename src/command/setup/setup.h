@@ -52,7 +52,7 @@ struct setup {
 /* Print what was created or changed (in a dry run: what would be), and what already existed. */
 void setup_created(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
 void setup_changed(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
-void setup_kept(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
+void setup_kept(const char *format, ...) PRINTF_LIKE(1, 2);
 /* Prints a line in the same layout, with another first word. */
 void setup_report(const char *mark, const char *format, ...) PRINTF_LIKE(2, 3);
 
