@@ -520,6 +520,7 @@ static enum status apply_all(struct db *db, const struct erase_plan *plan, struc
 enum status erase_apply(struct db *db, const struct erase_plan *plan, struct actor *actor,
                         int64_t *erased)
 {
+    enum { NAME_ROW, COMMAND_ROW, NOTE_ROW };
     struct actor redacted = *actor;
     struct db_rows *rows;
     enum status status;
@@ -533,9 +534,10 @@ enum status erase_apply(struct db *db, const struct erase_plan *plan, struct act
                   &rows);
     if (status != ST_OK)
         return status;
-    snprintf(redacted.name, sizeof(redacted.name), "%s", db_value(rows, 0, DB_ONLY_COLUMN));
-    snprintf(redacted.command, sizeof(redacted.command), "%s", db_value(rows, 1, DB_ONLY_COLUMN));
-    redacted.note = db_value(rows, 2, DB_ONLY_COLUMN);
+    snprintf(redacted.name, sizeof(redacted.name), "%s", db_value(rows, NAME_ROW, DB_ONLY_COLUMN));
+    snprintf(redacted.command, sizeof(redacted.command), "%s",
+             db_value(rows, COMMAND_ROW, DB_ONLY_COLUMN));
+    redacted.note = db_value(rows, NOTE_ROW, DB_ONLY_COLUMN);
     status = apply_all(db, plan, &redacted, erased);
     actor->unlogged = redacted.unlogged;
     db_rows_free(rows);

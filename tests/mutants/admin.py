@@ -66,7 +66,7 @@ MUTANTS = {
          ["cli/test_erase.py::Erasing::test_only_what_was_confirmed"]),
         ("erase selects unprocessed events", [("src/admin/erase.sql", "unprocessed AND NOT $unprocessed", "false AND $unprocessed")],
          ["cli/test_erase.py::Erasing::test_unprocessed"]),
-        ("erase logs the word", [("src/admin/erase.c", "redacted.note = db_value(rows, 2, DB_ONLY_COLUMN);", "")],
+        ("erase logs the word", [("src/admin/erase.c", "redacted.note = db_value(rows, NOTE_ROW, DB_ONLY_COLUMN);", "")],
          ["cli/test_erase.py::Erasing::test_every_column"]),
         ("an exported cell is a formula", [("src/admin/export_format.c", "starts_formula(text) ||", "")],
          ["cli/test_export.py::Export::test_cells_are_not_formulas"]),
