@@ -25,6 +25,9 @@ const char *jsonpath_after(const char *end) MUST_CHECK;
 void jsonpath_string(const char *string, struct buf *out);
 /* Appends a text without the white space between its tokens. */
 void jsonpath_compact(const char *text, struct buf *out);
+/* Sets out, which is initialized, to a text in which one value is replaced by other JSON. All other
+ * bytes stay as they are. text may be the content of out. */
+void jsonpath_replace(const char *text, const char *value, const char *json, struct buf *out);
 /* Removes the members at a path (NULL: none) from a compact text, and the members on the way that
  * are then {}. A name applies to every object in an array. plain: read the path as the keys that
  * 1.1.0 stored require: a PATH_SIGNED step is a name, and a name with a full stop matches nothing.

@@ -189,6 +189,18 @@ void jsonpath_compact(const char *text, struct buf *out)
     }
 }
 
+void jsonpath_replace(const char *text, const char *value, const char *json, struct buf *out)
+{
+    struct buf changed;
+
+    buf_init(&changed, out->cap);
+    buf_add(&changed, text, (size_t)(value - text));
+    buf_text(&changed, json);
+    buf_text(&changed, jsontext_skip(value));
+    buf_release(out);
+    *out = changed;
+}
+
 /* Appends a value without the members at a path. Recurses at most twice for each step. */
 static void copy_without(const char *value, const char *path, bool plain, struct buf *out);
 

@@ -190,9 +190,7 @@ static enum status splice(const char *json, const struct member *m, struct buf *
 
     buf_init(&spliced, INT_MAX);
     buf_init(&fixed, INT_MAX);
-    buf_add(&spliced, json, (size_t)(m->value - json));
-    buf_add(&spliced, m->replacement.data, m->replacement.len);
-    buf_text(&spliced, jsontext_skip(m->value));
+    jsonpath_replace(json, m->value, m->replacement.data, &spliced);
     status = buf_failed(&spliced) ? ST_NOMEM : jsontext_check(spliced.data, spliced.len, &fixed);
     buf_release(out);
     *out = fixed.len > 0 ? fixed : spliced;

@@ -4,7 +4,6 @@
 
 #include "common/jsonpath.h"
 #include "common/jsonscan.h"
-#include "common/jsontext.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -39,19 +38,6 @@ static int64_t age_of(const char *claims, int64_t now)
                : 0;
 }
 
-/* Replaces a value inside claims. */
-static void replace_value(struct buf *claims, const char *value, const char *text)
-{
-    struct buf changed;
-
-    buf_init(&changed, claims->cap);
-    buf_add(&changed, claims->data, (size_t)(value - claims->data));
-    buf_text(&changed, text);
-    buf_text(&changed, jsontext_skip(value));
-    buf_release(claims);
-    *claims = changed;
-}
-
 static void move_times(struct buf *claims, int64_t now)
 {
     int64_t age = age_of(claims->data, now), seconds;
@@ -63,7 +49,7 @@ static void move_times(struct buf *claims, int64_t now)
         if (value == NULL)
             continue;
         snprintf(text, sizeof(text), "%" PRId64, seconds + age);
-        replace_value(claims, value, text);
+        jsonpath_replace(claims->data, value, text, claims);
     }
 }
 
@@ -82,7 +68,7 @@ static enum status renew_digests(const struct scheme_signing *s, struct buf *cla
         buf_init(&digest, claims->cap);
         status = jwt_add_digest(s, &rules->claims[i], jsonbuild_append(&digest), NULL);
         if (status == ST_OK && (status = buf_status(&digest, ST_INTERNAL)) == ST_OK)
-            replace_value(claims, value, digest.data);
+            jsonpath_replace(claims->data, value, digest.data, claims);
         buf_release(&digest);
     }
     return status;
