@@ -21,8 +21,6 @@ struct jsonbuild jsonbuild_new_object(struct buf *out);
 struct jsonbuild jsonbuild_new_array(struct buf *out);
 /* Returns the parent for one value, without a name, that is appended to an initialized buf. */
 struct jsonbuild jsonbuild_append(struct buf *out);
-/* Returns the object or array whose closing bracket is the last byte of out. */
-struct jsonbuild jsonbuild_reopen(struct buf *out);
 /* Returns whether nothing was added to a parent, and nothing has failed. */
 bool jsonbuild_is_empty(struct jsonbuild parent) MUST_CHECK;
 
@@ -42,6 +40,9 @@ void jsonbuild_bool(struct jsonbuild parent, const char *name, bool value);
 void jsonbuild_json(struct jsonbuild parent, const char *name, const char *json);
 /* The same, without the white space between its tokens. */
 void jsonbuild_compact(struct jsonbuild parent, const char *name, const char *json);
+/* Adds all members of a valid JSON object, byte for byte. Its len bytes begin and end with its
+ * braces. */
+void jsonbuild_members(struct jsonbuild parent, const char *object, size_t len);
 /* Removes what was added to parent since parent.out had len bytes. */
 void jsonbuild_undo(struct jsonbuild parent, size_t len);
 

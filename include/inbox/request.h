@@ -49,14 +49,15 @@ struct request {
     bool lacks_envelope;  /* that of its list was too large to store (original.h) */
     struct buf rules;     /* made by request_receipt */
     struct buf context;   /* headers and query parameters to store, as a JSON object; or empty */
-    struct buf context_headers; /* the names of those headers (request_context.h) */
-    bool spoolable;             /* the spool takes the request if the database does not */
-    bool replayed;              /* read from the spool: the provider will not retry it */
-    const char *challenge;      /* the provider's challenge, which is not recorded; NULL: none */
-    int64_t spooled_ms;         /* how long it waited in the spool */
-    const char **keys;          /* chosen for each event (receipt_key.h); it and each may be NULL */
-    struct db_rows *key_rows;   /* owns the texts of keys */
-    bool ambiguous_key;         /* one of them may be another event's */
+    struct jsonbuild context_root; /* that object; see request_open_context */
+    struct buf context_headers;    /* the names of those headers (request_context.h) */
+    bool spoolable;                /* the spool takes the request if the database does not */
+    bool replayed;                 /* read from the spool: the provider will not retry it */
+    const char *challenge;         /* the provider's challenge, which is not recorded; NULL: none */
+    int64_t spooled_ms;            /* how long it waited in the spool */
+    const char **keys;        /* chosen for each event (receipt_key.h); it and each may be NULL */
+    struct db_rows *key_rows; /* owns the texts of keys */
+    bool ambiguous_key;       /* one of them may be another event's */
     struct receive_result result;
     const char *db_error;   /* the database's error, or "" */
     const char *conf_error; /* what is wrong with the configuration, or "" */
@@ -86,12 +87,10 @@ enum status request_split(struct request *r) MUST_CHECK;
  * where they apply. ST_NOMEM. */
 enum status request_annotate(struct request *r) MUST_CHECK;
 
-/* Appends something about the i-th event of a request. */
-typedef void event_writer(const struct request *r, int i, const struct event *event,
-                          struct buf *out);
-/* Calls add for the event, or for each element. ST_NOMEM, also if out has failed. */
-enum status request_describe(const struct request *r, event_writer *add,
-                             struct buf *out) MUST_CHECK;
+/* Adds something about the i-th event of a request to out. */
+typedef void event_writer(const struct request *r, int i, const struct event *event, void *out);
+/* Calls add for the event, or for each element. ST_NOMEM. The caller checks out for a failure. */
+enum status request_describe(const struct request *r, event_writer *add, void *out) MUST_CHECK;
 
 /* Returns the key that was chosen for the i-th event, or else its id. */
 const char *request_key(const struct request *r, int i, const struct event *event);

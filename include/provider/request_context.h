@@ -3,6 +3,7 @@
 #ifndef HOOKONCE_REQUEST_CONTEXT_H
 #define HOOKONCE_REQUEST_CONTEXT_H
 
+#include "common/jsonbuild.h"
 #include "provider/scheme.h"
 
 /* Returns whether a text is a selection: "header:X-Tenant header:X-Acme-* query:key". These add to
@@ -20,11 +21,12 @@ bool request_context_holds_signature(const struct scheme *scheme, const char *ki
                                      const char *folded) MUST_CHECK;
 
 /* Initializes out and writes {"headers":{...},"query":{...}}, valid as jsonb; nothing if both would
- * be empty. selection may be NULL. is_data: a forward could not guess Content-Type from the body,
- * so it is always stored, and is "" if there was none. header_names gets the folded names of the
- * headers, each after a space. ST_NOMEM. The caller releases both buffers in any case. */
+ * be empty. *root takes further members of that object. selection may be NULL. is_data: a forward
+ * could not guess Content-Type from the body, so it is always stored, and is "" if there was none.
+ * header_names gets the folded names of the headers, each after a space. ST_NOMEM. The caller
+ * releases both buffers in any case. */
 enum status request_context(const struct scheme_policy *policy, const char *selection,
                             const struct http_request *request, bool is_data, struct buf *out,
-                            struct buf *header_names) MUST_CHECK;
+                            struct jsonbuild *root, struct buf *header_names) MUST_CHECK;
 
 #endif

@@ -82,11 +82,6 @@ struct jsonbuild jsonbuild_new_array(struct buf *out)
     return jsonbuild_array(jsonbuild_append(out), NULL);
 }
 
-struct jsonbuild jsonbuild_reopen(struct buf *out)
-{
-    return (struct jsonbuild){out, 1, !buf_failed(out) && out->data[out->len - 1] == ']'};
-}
-
 bool jsonbuild_is_empty(struct jsonbuild parent)
 {
     const struct buf *out = parent.out;
@@ -198,6 +193,14 @@ void jsonbuild_json(struct jsonbuild parent, const char *name, const char *json)
 void jsonbuild_compact(struct jsonbuild parent, const char *name, const char *json)
 {
     jsonpath_compact(json, jsonbuild_begin(parent, name));
+    jsonbuild_end(parent);
+}
+
+void jsonbuild_members(struct jsonbuild parent, const char *object, size_t len)
+{
+    if (len <= strlen("{}") || jsonpath_first(object) == NULL)
+        return;
+    buf_add(jsonbuild_begin(parent, NULL), object + 1, len - strlen("{}"));
     jsonbuild_end(parent);
 }
 

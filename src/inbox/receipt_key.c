@@ -21,7 +21,7 @@ static bool has_previous_id(const struct conf_endpoint *e)
     return e->own.older_id[0].where != NULL || e->policy.scheme->former != NULL;
 }
 
-static void add_event(const struct request *r, int i, const struct event *event, struct buf *out)
+static void add_event(const struct request *r, int i, const struct event *event, void *array)
 {
     const struct scheme *scheme = r->endpoint->policy.scheme;
     bool recurs = event_recurs(r->endpoint, event);
@@ -30,7 +30,7 @@ static void add_event(const struct request *r, int i, const struct event *event,
 
     if (!recurs && !has_previous)
         return;
-    wanted = jsonbuild_object(jsonbuild_reopen(out), NULL);
+    wanted = jsonbuild_object(*(struct jsonbuild *)array, NULL);
     jsonbuild_number(wanted, "n", i);
     jsonbuild_number(wanted, "recurs", recurs);
     jsonbuild_text(wanted, "id", event->id);
@@ -110,8 +110,10 @@ static enum status look_up(struct db *db, struct request *r, const char *events)
 
 /* Appends the type of a recurring event and a NUL, unless it is there already. */
 static void add_recurring_type(const struct request *r, int i UNUSED, const struct event *event,
-                               struct buf *types)
+                               void *out)
 {
+    struct buf *types = out;
+
     if (!event_recurs(r->endpoint, event))
         return;
     for (size_t at = 0; at < types->len; at += strlen(types->data + at) + 1) {
@@ -131,6 +133,8 @@ static enum status note_occurrences(struct request *r)
 
     buf_init(&types, INT_MAX);
     status = request_describe(r, add_recurring_type, &types);
+    if (status == ST_OK)
+        status = buf_status(&types, ST_NOMEM);
     if (status == ST_OK && types.len > 0) {
         struct jsonbuild times = jsonbuild_object(request_open_context(r), "occurrences");
 
@@ -177,7 +181,9 @@ enum status receipt_keys_choose(struct db *db, struct request *r)
     if (!conf_recurs(r->endpoint, NULL) && !has_previous_id(r->endpoint))
         return ST_OK;
     wanted = jsonbuild_new_array(&events);
-    status = request_describe(r, add_event, &events);
+    status = request_describe(r, add_event, &wanted);
+    if (status == ST_OK)
+        status = buf_status(&events, ST_NOMEM);
     if (status == ST_OK && !jsonbuild_is_empty(wanted))
         status = look_up(db, r, events.data);
     if (status == ST_OK && !jsonbuild_is_empty(wanted) && !request_has_in_context(r, "occurrences"))

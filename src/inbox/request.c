@@ -153,7 +153,7 @@ static void add_filters(const struct conf_endpoint *endpoint, struct jsonbuild c
     }
 }
 
-enum status request_describe(const struct request *r, event_writer *add, struct buf *out)
+enum status request_describe(const struct request *r, event_writer *add, void *out)
 {
     enum status status = ST_OK;
     struct event element;
@@ -166,7 +166,7 @@ enum status request_describe(const struct request *r, event_writer *add, struct 
             add(r, i, &element, out);
         event_release(&element);
     }
-    return status == ST_OK ? buf_status(out, ST_NOMEM) : status;
+    return status;
 }
 
 const char *request_key(const struct request *r, int i, const struct event *event)
@@ -185,12 +185,11 @@ void request_forget_keys(struct request *r)
 struct jsonbuild request_open_context(struct request *r)
 {
     if (r->context.len == 0 && !buf_failed(&r->context)) {
-        struct jsonbuild context = jsonbuild_new_object(&r->context);
-
-        jsonbuild_object(context, "headers");
-        jsonbuild_object(context, "query");
+        r->context_root = jsonbuild_new_object(&r->context);
+        jsonbuild_object(r->context_root, "headers");
+        jsonbuild_object(r->context_root, "query");
     }
-    return jsonbuild_reopen(&r->context);
+    return r->context_root;
 }
 
 bool request_has_in_context(const struct request *r, const char *member)

@@ -23,13 +23,13 @@ static void add_identity(const struct request *r, int i, const char *id, const s
     buf_release(&content);
 }
 
-static void add_event(const struct request *r, int i, const struct event *event, struct buf *out)
+static void add_event(const struct request *r, int i, const struct event *event, void *out)
 {
     add_identity(r, i, event->id, event, out);
 }
 
 /* The signature may have arrived before the endpoint's id was changed. */
-static void add_former(const struct request *r, int i, const struct event *event, struct buf *out)
+static void add_former(const struct request *r, int i, const struct event *event, void *out)
 {
     add_identity(r, i, event->older_id != NULL ? event->older_id : event->id, event, out);
 }
@@ -42,6 +42,8 @@ static enum status digest_events(const struct request *r, event_writer *add,
 
     buf_init(&events, INT_MAX);
     status = request_describe(r, add, &events);
+    if (status == ST_OK)
+        status = buf_status(&events, ST_NOMEM);
     if (status == ST_OK)
         status = digest_plain(DIGEST_SHA256, events.data, events.len, digest);
     buf_release(&events);

@@ -4,6 +4,7 @@
 #ifndef HOOKONCE_LIST_API_H
 #define HOOKONCE_LIST_API_H
 
+#include "common/jsonbuild.h"
 #include "reconcile_internal.h"
 
 enum list_paging {
@@ -14,8 +15,9 @@ enum list_paging {
 };
 
 struct list_format {
-    const char *path;       /* with the query; {from} and {to} stand for RFC 3339 times */
-    const char *body;       /* a JSON object to POST, likewise; NULL: GET */
+    const char *path; /* with the query; {from} and {to} stand for RFC 3339 times */
+    /* Adds the members of the object to POST, given the same times. NULL: the request is a GET. */
+    void (*body)(struct jsonbuild object, const char *from, const char *to);
     const char *items, *id; /* the array, and an item's id */
     bool omits_empty;       /* an empty page may lack the array */
     enum list_paging paging;

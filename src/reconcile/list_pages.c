@@ -119,9 +119,13 @@ static void write_url(const struct pager *p, struct buf *url)
 
 static void write_body(const struct pager *p, struct buf *body)
 {
-    expand(p->walk, p->walk->format->body, body);
+    struct jsonbuild object = jsonbuild_object(jsonbuild_append(body), NULL);
+    char from[RECONCILE_TIME_MAX], to[RECONCILE_TIME_MAX];
+
+    p->walk->format->body(object, reconcile_write_time(p->walk->from, from),
+                          reconcile_write_time(p->walk->to, to));
     if (p->next[0] != '\0')
-        jsonbuild_bytes(jsonbuild_reopen(body), p->walk->format->cursor, p->next, strlen(p->next));
+        jsonbuild_bytes(object, p->walk->format->cursor, p->next, strlen(p->next));
 }
 
 static enum status fetch_page(struct pager *p, struct web_response *response)

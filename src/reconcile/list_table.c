@@ -46,14 +46,25 @@ const struct list_api list_paypal = {
                  .type_name = "name"},
 };
 
+static void square_search(struct jsonbuild body, const char *from, const char *to)
+{
+    struct jsonbuild query, sort, period;
+
+    jsonbuild_number(body, "limit", 100);
+    query = jsonbuild_object(body, "query");
+    sort = jsonbuild_object(query, "sort");
+    jsonbuild_text(sort, "field", "DEFAULT");
+    jsonbuild_text(sort, "order", "DESC");
+    period = jsonbuild_object(jsonbuild_object(query, "filter"), "created_at");
+    jsonbuild_text(period, "start_at", from);
+    jsonbuild_text(period, "end_at", to);
+}
+
 /* github.com/square/connect-api-specification; developer.squareup.com/docs/events-api/overview. */
 const struct list_api list_square = {
     .headers = "Content-Type: application/json\nSquare-Version: 2026-09-16\n",
     .events = {.path = "/v2/events",
-               .body =
-                   "{\"limit\":100,\"query\":{"
-                   "\"sort\":{\"field\":\"DEFAULT\",\"order\":\"DESC\"},"
-                   "\"filter\":{\"created_at\":{\"start_at\":\"{from}\",\"end_at\":\"{to}\"}}}}",
+               .body = square_search,
                .items = "events",
                .id = "event_id",
                .omits_empty = true,

@@ -20,11 +20,11 @@ enum status reconcile_deliver_connected(struct reconcile *r, const struct provid
     struct provider_event completed = *event;
     enum status status;
     struct buf text;
+    struct jsonbuild object = jsonbuild_new_object(&text);
 
-    buf_init(&text, SIZE_MAX - 1);
     if (r->account != NULL && (named == NULL || *named != '"')) { /* a webhook names its account */
-        buf_add(&text, event->text, event->len);
-        jsonbuild_text(jsonbuild_reopen(&text), member, r->account);
+        jsonbuild_members(object, event->text, event->len);
+        jsonbuild_text(object, member, r->account);
         completed.text = text.data;
         completed.len = text.len;
     }

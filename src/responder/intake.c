@@ -214,7 +214,7 @@ static enum status verify_and_parse(struct request *r, bool skips_signature)
         status = whole_check(r->verified, &r->event.payload);
     if (status == ST_OK)
         status = request_context(policy, r->endpoint->context, r->http, r->event.payload.is_opaque,
-                                 &r->context, &r->context_headers);
+                                 &r->context, &r->context_root, &r->context_headers);
     return whole_explain(status, r->http, &r->body);
 }
 

@@ -29,7 +29,7 @@ static void put_text(struct buf *out, const char *text)
 }
 
 static void put_event(const struct request *r UNUSED, int i UNUSED, const struct event *e,
-                      struct buf *out)
+                      void *out)
 {
     put_text(out, e->id);
     put_text(out, e->older_id);
@@ -240,9 +240,10 @@ enum status spool_record_restore(struct spool_record *record, struct request *r)
     record->scheme = r->endpoint->policy.scheme;
     r->replayed = true;
     r->signature = record->signature;
-    buf_init(&r->context, SIZE_MAX - 1);
-    if (record->context != NULL && strlen(record->context) >= strlen("{}"))
-        buf_text(&r->context, record->context);
+    if (record->context != NULL && strlen(record->context) >= strlen("{}")) {
+        r->context_root = jsonbuild_new_object(&r->context);
+        jsonbuild_members(r->context_root, record->context, strlen(record->context));
+    }
     if (note_wait(record, r) != ST_OK)
         return ST_NOMEM;
     if (!record->is_list)

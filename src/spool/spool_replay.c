@@ -85,7 +85,7 @@ static enum status handle_failure(struct pass *p, const struct spool_entry *entr
     return status == ST_OK ? set_aside(p, entry, SPOOL_RETRY, why) : status;
 }
 
-static void add_key(const struct request *r, int i, const struct event *event, struct buf *out)
+static void add_key(const struct request *r, int i, const struct event *event, void *out)
 {
     buf_format(out, "%s\n", request_key(r, i, event));
 }
@@ -105,7 +105,8 @@ static void log_replayed(const struct pass *p, const struct spool_record *record
     log_text(&line, "type", r->event.type);
     log_add(&line, "spooled", "%" PRId64 "s", (clock_wall_us() - record->arrived_us) / 1000000);
     db_until(p->db, clock_ms() + QUERY_MS);
-    if (request_describe(r, add_key, &keys) != ST_OK || db_ready(p->db) != ST_OK ||
+    if (request_describe(r, add_key, &keys) != ST_OK || buf_failed(&keys) ||
+        db_ready(p->db) != ST_OK ||
         spool_db_note_arrival(p->db, r->endpoint, keys.data, record->arrived_us) != ST_OK)
         log_text(&line, "history", db_failure(p->db)->record);
     line.level = LOG_NOTICE;

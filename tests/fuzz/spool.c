@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static void add_id(const struct request *r, int i, const struct event *event, struct buf *out)
+static void add_id(const struct request *r, int i, const struct event *event, void *out)
 {
     buf_format(out, "%s\n", request_key(r, i, event));
 }
@@ -23,7 +23,7 @@ static bool same_ids(const struct request *r, struct spool_record *record)
     buf_init(&b, 1 << 24);
     same = spool_record_restore(record, &again) == ST_OK &&
            request_describe(r, add_id, &a) == ST_OK &&
-           request_describe(&again, add_id, &b) == ST_OK &&
+           request_describe(&again, add_id, &b) == ST_OK && !buf_failed(&a) && !buf_failed(&b) &&
            (record->count == 0 || strcmp(a.data, b.data) == 0);
     buf_release(&a);
     buf_release(&b);

@@ -84,7 +84,7 @@ static void add_site(struct jsonbuild sites, const struct site_entry *site, cons
 {
     const char *own = jsontext_begin(site_stdout(site));
     struct buf json;
-    struct jsonbuild item;
+    struct jsonbuild item = jsonbuild_object(sites, NULL);
 
     if (*own != '{' || jsonscan_check(own, strlen(own)) != ST_OK)
         own = "{}";
@@ -92,7 +92,10 @@ static void add_site(struct jsonbuild sites, const struct site_entry *site, cons
     jsonpath_compact(own, &json);
     if (site->result.status != ST_OK)
         jsonpath_remove(&json, "error", false);
-    item = jsonbuild_reopen(&json);
+    if (buf_failed(&json))
+        buf_starve(sites.out);
+    else
+        jsonbuild_members(item, json.data, json.len);
     jsonbuild_text(item, "site", site->name);
     jsonbuild_number(item, "exit_code", status_exit(site->result.status));
     if (site->result.status != ST_OK) {
@@ -101,9 +104,6 @@ static void add_site(struct jsonbuild sites, const struct site_entry *site, cons
     }
     if (failed != NULL && jsontext_member(own, "status") == NULL)
         jsonbuild_text(item, "status", failed);
-    if (buf_failed(&json))
-        buf_starve(sites.out);
-    jsonbuild_json(sites, NULL, json.data);
     buf_release(&json);
 }
 

@@ -295,18 +295,18 @@ static void add_query(struct collector *c, const char *query, struct jsonbuild p
 
 enum status request_context(const struct scheme_policy *policy, const char *selection,
                             const struct http_request *request, bool is_data, struct buf *out,
-                            struct buf *header_names)
+                            struct jsonbuild *root, struct buf *header_names)
 {
     struct collector c = {.policy = policy,
                           .selection = selection,
                           .defaults = request_context_has_defaults(selection),
                           .is_data = is_data,
                           .header_names = header_names};
-    struct jsonbuild context = jsonbuild_new_object(out);
 
+    *root = jsonbuild_new_object(out);
     buf_init(header_names, SIZE_MAX - 1);
-    add_headers(&c, request, jsonbuild_object(context, "headers"));
-    add_query(&c, http_param(request, "QUERY_STRING"), jsonbuild_object(context, "query"));
+    add_headers(&c, request, jsonbuild_object(*root, "headers"));
+    add_query(&c, http_param(request, "QUERY_STRING"), jsonbuild_object(*root, "query"));
     if (buf_failed(out) || buf_failed(header_names))
         return ST_NOMEM;
     if (c.kept == 0)

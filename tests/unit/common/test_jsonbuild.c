@@ -4,6 +4,21 @@
 #include <json-c/json_object.h>
 #include <string.h>
 
+/* Guards that copied members keep their bytes, which a forward sends on. */
+Test(jsonbuild, copies_members)
+{
+    static const char object[] = "{\n  \"a\": {\"b\": 1.10}\n}";
+    struct buf json;
+    struct jsonbuild root = jsonbuild_new_object(&json);
+
+    jsonbuild_members(root, "{ }", strlen("{ }"));
+    cr_expect(jsonbuild_is_empty(root));
+    jsonbuild_members(root, object, strlen(object));
+    jsonbuild_bool(root, "c", true);
+    cr_expect_str_eq(json.data, "{\n  \"a\": {\"b\": 1.10}\n,\"c\":true}");
+    buf_release(&json);
+}
+
 /* Guards that the buffer is a complete document after every call. */
 Test(jsonbuild, is_always_complete)
 {
@@ -18,7 +33,7 @@ Test(jsonbuild, is_always_complete)
     jsonbuild_real(root, "real", 0.25);
     jsonbuild_text(root, "none", NULL);
     jsonbuild_json(root, "exact", "[1.10, 1e400]");
-    jsonbuild_bool(jsonbuild_reopen(&json), "late", true);
+    jsonbuild_bool(root, "late", true);
     cr_expect_str_eq(json.data, "{\"list\":[{\"brace\":\"{\"},-9223372036854775808],\"real\":0.25,"
                                 "\"none\":null,\"exact\":[1.10, 1e400],\"late\":true}");
     buf_release(&json);
