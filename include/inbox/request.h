@@ -61,6 +61,7 @@ struct request {
     struct receive_result result;
     const char *db_error;   /* the database's error, or "" */
     const char *conf_error; /* what is wrong with the configuration, or "" */
+    bool disk_full;         /* the database has failed this request with SQLSTATE_DISK_FULL */
     bool stored;            /* committed in a batch */
     bool gathered;          /* its process took it together with others, and it may have waited */
     int tries;              /* tries to store */

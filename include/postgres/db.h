@@ -226,8 +226,6 @@ bool db_failed_with(const struct db *db, const char *sqlstate) MUST_CHECK;
 #define SQLSTATE_DISK_FULL    "53100" /* its status is ST_DB_DOWN */
 #define SQLSTATE_LOCK_TIMEOUT "55P03" /* a wait beyond lock_ms */
 
-/* Returns whether a stored record of a failure has SQLSTATE_DISK_FULL. */
-bool db_disk_full(const char *record) MUST_CHECK;
 #define DB_DISK_FULL        "the database's disk is full"
 #define DB_DISK_FULL_ADVICE "enlarge the database's disk or free space on it; purge cannot do that"
 

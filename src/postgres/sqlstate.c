@@ -49,11 +49,6 @@ bool db_failed_with(const struct db *db, const char *sqlstate)
     return strncmp(db->failure.sqlstate, sqlstate, strlen(sqlstate)) == 0;
 }
 
-bool db_disk_full(const char *record)
-{
-    return strncmp(record, SQLSTATE_DISK_FULL " ", strlen(SQLSTATE_DISK_FULL " ")) == 0;
-}
-
 bool sqlstate_take(char *message, char state[6])
 {
     static const char code[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";

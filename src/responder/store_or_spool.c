@@ -42,6 +42,7 @@ static bool outage_continues(const struct spool *spool, struct db *db, struct re
     }
     spool_mark(spool, SPOOL_OUTAGE);
     r->db_error = db_failure(db)->record;
+    r->disk_full = db_failed_with(db, SQLSTATE_DISK_FULL);
     return true;
 }
 
@@ -59,7 +60,7 @@ static bool write_to_spool(struct spool *spool, const char *site, struct request
     written = status == ST_OK ? spool_write(spool, arrived_us, &content)
                               : spool_fail(spool, 0, status_text(status));
     buf_release(&content);
-    if (written && db_disk_full(r->db_error))
+    if (written && r->disk_full)
         spool_mark(spool, SPOOL_NO_SPACE);
     if (written) {
         r->result = (struct receive_result){.outcome = OUTCOME_SPOOLED};
@@ -106,6 +107,7 @@ static enum status try_database(const struct spool *spool, struct site *site, st
         r->limits = &limits;
         status = store(site->db, &site->store, r);
         r->limits = NULL;
+        r->disk_full = status != ST_OK && db_failed_with(site->db, SQLSTATE_DISK_FULL);
     }
     if (r->tries > 0 || breaker.stalled)
         breaker_leave(&breaker, status, r->result.failure);

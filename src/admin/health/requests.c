@@ -14,7 +14,7 @@
 enum { REQUEST_DELAY = 3600 };
 
 /* The further columns of requests_failed and of requests_rejected. */
-enum { FAILED_MISROUTED = RULE_COLUMNS, FAILED_ERROR };
+enum { FAILED_MISROUTED = RULE_COLUMNS, FAILED_SQLSTATE };
 enum { REJECTED_REASON = RULE_COLUMNS, REJECTED_MISROUTED, REJECTED_BESIDE_SUCCESSES };
 
 enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
@@ -56,7 +56,7 @@ static void classify_failed(struct health *h, struct finding *f, const struct db
     f->code = FINDING_DELIVERIES_FAILED;
     f->severity = severity_of(f->count, h->thresholds.warn_failed, h->thresholds.crit_failed);
     f->remedy = rule_offer_reconcile(h, f);
-    if (db_disk_full(db_value(rows, row, FAILED_ERROR)))
+    if (strcmp(db_value(rows, row, FAILED_SQLSTATE), SQLSTATE_DISK_FULL) == 0)
         f->advice =
             "enlarge the database's disk or free space on it, then have the provider resend the events";
     if (!conf_endpoint_removed(h->conf, f->subject))
