@@ -29,7 +29,7 @@ errors AS (
 ), identified AS (
   -- Until this time, webhook_failures names the events behind the 5xx responses.
   SELECT split_part(endpoint, '/', 1) AS endpoint, max(last_at) + interval '3 seconds' AS identified_at
-    FROM webhook_failures WHERE resolved_at IS DISTINCT FROM '-infinity' AND reason <> 'no_such_endpoint' GROUP BY 1
+    FROM webhook_failures WHERE :failure_of_test IS NOT TRUE AND reason <> 'no_such_endpoint' GROUP BY 1
 ), failed AS (
   -- A known event counts until it has a receipt or is skipped.
   SELECT split_part(endpoint, '/', 1) AS endpoint, reason, last_error, deliveries, first_at, last_at,
