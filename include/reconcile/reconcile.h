@@ -20,7 +20,6 @@
 #define RECONCILE_ERROR_MAX 512
 #define RECONCILE_REVIEW    "reconcile_incomplete" /* the reason of a shortfall's review */
 #define RECONCILE_DAYS      3 /* the default period; a gap in the receipts extends it */
-#define RECONCILE_TIME_MAX  24
 #define RECONCILE_PROVIDERS "stripe, paddle, paypal, square, gocardless and github"
 
 struct subscriptions;        /* types that the provider sends to the endpoint */

@@ -9,6 +9,7 @@
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/stop.h"
+#include "common/text.h"
 #include "provider/field.h"
 
 #include <stdlib.h>
@@ -86,13 +87,13 @@ enum status list_request(struct reconcile *r, const char *url, const char *body,
 
 static void expand(const struct list_walk *walk, const char *pattern, struct buf *out)
 {
-    char time[RECONCILE_TIME_MAX];
+    char time[TEXT_TIME_MAX];
 
     for (; *pattern != '\0'; pattern++) {
         bool from = strncmp(pattern, "{from}", 6) == 0;
 
         if (from || strncmp(pattern, "{to}", 4) == 0) {
-            buf_text(out, reconcile_write_time(from ? walk->from : walk->to, time));
+            buf_text(out, text_utc(from ? walk->from : walk->to, time));
             pattern += strcspn(pattern, "}");
         } else {
             buf_add(out, pattern, 1);
@@ -120,10 +121,9 @@ static void write_url(const struct pager *p, struct buf *url)
 static void write_body(const struct pager *p, struct buf *body)
 {
     struct jsonbuild object = jsonbuild_object(jsonbuild_append(body), NULL);
-    char from[RECONCILE_TIME_MAX], to[RECONCILE_TIME_MAX];
+    char from[TEXT_TIME_MAX], to[TEXT_TIME_MAX];
 
-    p->walk->format->body(object, reconcile_write_time(p->walk->from, from),
-                          reconcile_write_time(p->walk->to, to));
+    p->walk->format->body(object, text_utc(p->walk->from, from), text_utc(p->walk->to, to));
     if (p->next[0] != '\0')
         jsonbuild_bytes(object, p->walk->format->cursor, p->next, strlen(p->next));
 }

@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/encode.h"
 #include "common/stop.h"
+#include "common/text.h"
 #include "conf/known_secrets.h"
 #include "http/excerpt.h"
 #include "provider/field.h"
@@ -59,16 +60,6 @@ int64_t reconcile_read_time(const char *text)
     return clock_read(rfc3339, strlen(rfc3339), &seconds) ? seconds : 0;
 }
 
-const char *reconcile_write_time(int64_t seconds, char out[RECONCILE_TIME_MAX])
-{
-    time_t t = (time_t)seconds;
-    struct tm tm;
-
-    if (gmtime_r(&t, &tm) == NULL || strftime(out, RECONCILE_TIME_MAX, "%FT%TZ", &tm) == 0)
-        snprintf(out, RECONCILE_TIME_MAX, "?");
-    return out;
-}
-
 void reconcile_wait(struct reconcile *r, int ms)
 {
     int64_t until = clock_ms() + ms;
@@ -120,7 +111,7 @@ static void copy_error_detail(const struct reconcile *r, const struct web_respon
 /* Returns ST_OK for a complete 2xx response; otherwise r->error says what is wrong. */
 static enum status check_response(struct reconcile *r, const struct web_response *response)
 {
-    char detail[DETAIL_SIZE], until[RECONCILE_TIME_MAX];
+    char detail[DETAIL_SIZE], until[TEXT_TIME_MAX];
 
     r->error[0] = '\0';
     if (response->code >= 200 && response->code < 300 && response->whole)
@@ -130,7 +121,7 @@ static enum status check_response(struct reconcile *r, const struct web_response
     copy_error_detail(r, response, detail);
     if (is_limited(response) && response->retry_after > 0)
         return reconcile_fail(r, ST_REFUSED, "rate limited by the provider until %s",
-                              reconcile_write_time(clock_wall() + response->retry_after, until));
+                              text_utc(clock_wall() + response->retry_after, until));
     if (is_limited(response))
         return reconcile_fail(r, ST_REFUSED, "rate limited by the provider (HTTP %d)%s",
                               response->code, detail);
@@ -148,7 +139,7 @@ static enum status check_response(struct reconcile *r, const struct web_response
 static bool wait_to_retry(struct reconcile *r, const struct web_response *response,
                           int earlier_failures)
 {
-    char until[RECONCILE_TIME_MAX];
+    char until[TEXT_TIME_MAX];
     int64_t first =
         is_limited(response) && response->retry_after == 0 ? r->provider->rate_limit_wait : 1;
     int wait = (int)(backoff_ms(first * 1000, INT32_MAX, earlier_failures) / 1000);
@@ -161,7 +152,7 @@ static bool wait_to_retry(struct reconcile *r, const struct web_response *respon
     if (is_limited(response) || wait >= REPORTED_WAIT_S)
         reconcile_say(r, "%s: waiting until %s",
                       is_limited(response) ? "rate limited by the provider" : r->error,
-                      reconcile_write_time(r->waits_until, until));
+                      text_utc(r->waits_until, until));
     reconcile_wait(r, wait * 1000);
     r->waits_until = 0;
     return !stop_requested();

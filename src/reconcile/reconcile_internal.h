@@ -72,10 +72,8 @@ enum status reconcile_bad_paging(struct reconcile *r) MUST_CHECK;
 bool reconcile_failure_is_general(const struct web_response *response) MUST_CHECK;
 /* Waits and shows the progress. A request to stop ends the wait at once. */
 void reconcile_wait(struct reconcile *r, int ms);
-/* Reads and writes a time in UTC, "2026-12-17T05:53:37Z", as seconds since 1970. 0: no time was
- * read. */
+/* Reads a time in UTC, "2026-12-17T05:53:37Z", as seconds since 1970. 0: no time was read. */
 int64_t reconcile_read_time(const char *text) MUST_CHECK;
-const char *reconcile_write_time(int64_t seconds, char out[RECONCILE_TIME_MAX]);
 /* Returns the time of the oldest event that the provider still lists. */
 int64_t reconcile_oldest_listed(const struct reconcile *r);
 /* Returns the time from which the run covers events: the start of its period, unless the provider

@@ -4,6 +4,7 @@
 #include "common/audience.h"
 #include "common/clock.h"
 #include "common/stop.h"
+#include "common/text.h"
 #include "reconcile/reconcile_period.sql.h"
 
 /* Seconds since 1970; 0: none. */
@@ -55,7 +56,7 @@ static enum status refine_gap(struct reconcile *r, struct history *h)
 /* Another program may have handled the events before the first receipt. */
 static void start_at_first_receipt(struct reconcile *r, int64_t first)
 {
-    char time[RECONCILE_TIME_MAX];
+    char time[TEXT_TIME_MAX];
     int days = reconcile_days(r->since);
 
     if (first == 0) {
@@ -70,7 +71,7 @@ static void start_at_first_receipt(struct reconcile *r, int64_t first)
         reconcile_say(r,
                       "events from before the endpoint's first receipt, %s, are not fetched: if no "
                       "other program has handled them, %s %dd",
-                      reconcile_write_time(first, time), since_advice(), days);
+                      text_utc(first, time), since_advice(), days);
     }
 }
 
@@ -80,7 +81,7 @@ static void start_at_kept_keys(struct reconcile *r, int64_t kept)
 {
     int64_t guaranteed = clock_wall() - (int64_t)KEEP_RECEIPTS_MIN_DAYS * DAY;
     int64_t start = kept < guaranteed ? kept : guaranteed;
-    char time[RECONCILE_TIME_MAX];
+    char time[TEXT_TIME_MAX];
 
     if (r->since >= start || reconcile_oldest_listed(r) >= start)
         return;
@@ -88,7 +89,7 @@ static void start_at_kept_keys(struct reconcile *r, int64_t kept)
         reconcile_say(r,
                       "events before %s are not fetched: purge may have deleted their keys, so "
                       "they could be applied twice",
-                      reconcile_write_time(start, time));
+                      text_utc(start, time));
     r->since = start;
 }
 
@@ -96,19 +97,18 @@ static void start_at_kept_keys(struct reconcile *r, int64_t kept)
  * ordinary pause between two events. */
 static void say_uncovered(const struct reconcile *r, int64_t start)
 {
-    char from[RECONCILE_TIME_MAX], to[RECONCILE_TIME_MAX];
+    char from[TEXT_TIME_MAX], to[TEXT_TIME_MAX];
     int64_t listed = reconcile_oldest_listed(r);
 
     if (start < listed - HOUR)
         reconcile_say(
             r, "the provider lists only the last %d days: events from %s to %s cannot be fetched",
-            r->provider->listed_days, reconcile_write_time(start, from),
-            reconcile_write_time(listed, to));
+            r->provider->listed_days, text_utc(start, from), text_utc(listed, to));
     if (start < listed)
         start = listed;
     if (start < r->since - HOUR)
         reconcile_say(r, "events may be missing from %s on, before this period: %s %dd",
-                      reconcile_write_time(start, from), ADVICE("use --since", since_advice()),
+                      text_utc(start, from), ADVICE("use --since", since_advice()),
                       reconcile_days(start));
 }
 
@@ -137,14 +137,14 @@ static int64_t needed_as_given(const struct reconcile *r, int64_t start)
 static enum status report_unreached(struct reconcile *r, const struct history *h, int64_t needed)
 {
     int64_t listed = reconcile_oldest_listed(r), reached = reconcile_covered_from(r);
-    char error[128], from[RECONCILE_TIME_MAX], to[RECONCILE_TIME_MAX];
+    char error[128], from[TEXT_TIME_MAX], to[TEXT_TIME_MAX];
     struct shortfall s = {.name = "period", .from = needed, .whole_period = true, .error = error};
 
     s.until = h->covered_until >= reached && h->covered_from < reached ? h->covered_from : reached;
     if (r->unused || s.from >= s.until - HOUR)
         return ST_OK;
     snprintf(error, sizeof(error), "events from %s to %s may be missing, and were not fetched",
-             reconcile_write_time(s.from, from), reconcile_write_time(s.until, to));
+             text_utc(s.from, from), text_utc(s.until, to));
     s.advice = "compare that period with the provider's records, then resolve this review";
     if (needed > listed && !r->since_given) {
         s.before_rerun = "if purge has deleted none of their keys";

@@ -17,13 +17,13 @@ enum { SUBJECT_MAX = 320, TEXT_MAX = 1024 };
 /* A review is read in the CLI. The dashboard shows it without its advice. */
 static void write_advice(const struct reconcile *r, const struct shortfall *s, char out[TEXT_MAX])
 {
-    char since[RECONCILE_TIME_MAX];
+    char since[TEXT_TIME_MAX];
 
     if (s->from == 0 || s->before_rerun == NULL)
         snprintf(out, TEXT_MAX, "%s", s->advice);
     else
         snprintf(out, TEXT_MAX, "%s, run hookonce reconcile %s --since %s%s%s%s; %s",
-                 s->before_rerun, r->endpoint->name, reconcile_write_time(s->from, since),
+                 s->before_rerun, r->endpoint->name, text_utc(s->from, since),
                  s->type != NULL ? " --type '" : "", s->type != NULL ? s->type : "",
                  s->type != NULL ? "'" : "", s->advice);
 }

@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/jsontext.h"
 #include "common/stop.h"
+#include "common/text.h"
 #include "inbox/receipt.h"
 #include "provider/field.h"
 #include "reconcile/reconcile_stripe.sql.h"
@@ -371,10 +372,10 @@ static enum status recover_snapshots(struct reconcile *r)
 /* The list of thin events cannot be filtered by a wildcard, so reconcile_compare does that. */
 static enum status recover_thin(struct reconcile *r)
 {
-    char path[1024], from[RECONCILE_TIME_MAX], to[RECONCILE_TIME_MAX];
+    char path[1024], from[TEXT_TIME_MAX], to[TEXT_TIME_MAX];
     int len = snprintf(path, sizeof(path),
                        "/v2/core/events?limit=%d&created%%5Bgte%%5D=%s&created%%5Blte%%5D=%s", PAGE,
-                       reconcile_write_time(r->since, from), reconcile_write_time(r->until, to));
+                       text_utc(r->since, from), text_utc(r->until, to));
 
     if (r->type != NULL && strchr(r->type, '*') == NULL)
         snprintf(path + len, sizeof(path) - (size_t)len, "&types%%5B0%%5D=%s", r->type);
