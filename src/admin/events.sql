@@ -117,9 +117,7 @@ HAVING NOT coalesce(bool_or(:under_endpoint), false)
 -- name: events_remark
 -- A column for people: the last error of the event i, or else the hold, the delay or the earlier event that it waits for.
 coalesce(last_error, CASE WHEN i.state = STATE_PENDING THEN :event_hold END,
-                     (SELECT coalesce('delayed for another '
-                                        || date_trunc('second', min(due_at) FILTER (WHERE due_at > now()) - now() + '0.999999 s'),
-                                      min('blocked by an earlier event') FILTER (WHERE q.state = STATE_BLOCKED))
+                     (SELECT coalesce(:delivery_delay, min('blocked by an earlier event') FILTER (WHERE q.state = STATE_BLOCKED))
                         FROM hookonce_forwards AS f, LATERAL (SELECT * FROM hookonce_queue_states WHERE message_id = f.id OFFSET 0) AS q
                        WHERE i.state = STATE_PENDING
                          AND (f.provider, f.endpoint, f.event_id) = (i.provider, i.endpoint, i.event_id)))

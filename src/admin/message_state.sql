@@ -46,6 +46,10 @@ CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN STATE_PEND
           WHERE endpoint IN (d.endpoint, split_part(d.endpoint, '/', 1))) AS holds (subject, how, until_resumed, ends_at, detail)
   WHERE until_resumed OR ends_at > now() ORDER BY until_resumed DESC, until DESC LIMIT 1)
 
+-- name: delivery_delay
+-- An aggregate over pending rows of hookonce_queue_states: how long they are still delayed; null if none is.
+('delayed for another ' || date_trunc('second', min(due_at) FILTER (WHERE due_at > now()) - now() + '0.999999 s'))
+
 -- name: attempted_deliveries
 -- with: filters
 -- A relation of the deliveries that can match a filter for the states or a cause, unless it asks for those that wait.

@@ -149,7 +149,7 @@ static const struct view_column columns[] = {
     {"redacted::text", "redacted", NULL, VIEW_JSON},
     {"last_error", "last_error", NULL, VIEW_TEXT},
     {":message_hold", "held", NULL, VIEW_TEXT},
-    {"coalesce(last_error, :message_hold)", NULL, "last error", VIEW_LINE},
+    {messages_remark_sql, NULL, "last error", VIEW_LINE},
     {0},
 };
 
@@ -173,7 +173,7 @@ static const struct view_column page_columns[] = {
     {"greatest(extract(epoch FROM now() - created_at), 0)::bigint", "age_seconds", "age", VIEW_AGE},
     {"array_to_string(delivered_to, ' ')", "delivered_to", "delivered to", VIEW_TEXT},
     {"source_event_id", "source_event_id", NULL, VIEW_TEXT},
-    {"coalesce(last_error, :message_hold)", NULL, "last error", VIEW_LINE},
+    {messages_remark_sql, NULL, "last error", VIEW_LINE},
     {0},
 };
 

@@ -32,6 +32,11 @@
    FROM (SELECT q.sink, CASE WHEN messages.sink IS NOT NULL THEN source_endpoint END FROM hookonce_queue AS q
           WHERE message_id = messages.id) AS d (sink, endpoint), LATERAL :delivery_hold AS hold)
 
+-- name: messages_remark
+-- A column for people: the last error of this row of "messages", or else its hold or its delay.
+coalesce(last_error, :message_hold,
+         (SELECT :delivery_delay FROM hookonce_queue_states WHERE message_id = messages.id AND messages.state = STATE_PENDING))
+
 -- name: messages_subject
 -- A column: what this row of "messages" is about. The aggregate of an unordered forward only repeats its event's id.
 CASE WHEN sink IS NOT NULL AND aggregate_id = concat(nullif(split_part(source_endpoint, '/', 2), '') || '/', 'event:', source_event_id)

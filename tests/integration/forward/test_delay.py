@@ -20,7 +20,7 @@ class Delay(Case):
         self.forward("delay = 1h")
         self.deliver(event("1"))
         self.assertEqual(self.sent_after(59 * MINUTE), [])
-        for command in ["list"], ["show", "1"]:
+        for command in ["list"], ["show", "1"], ["forward", "list"]:
             self.assertIn("delayed", self.cli(*command))
         self.assertEqual(self.sent_after(MINUTE), ["1"])
         self.cli("forward", "replay", "--forward", "app", "--since", "1d", "--yes")
