@@ -318,6 +318,9 @@ const char *conf_variable(const struct conf_lookup *lookup, const char *name);
 /* Finds the configuration file: HOOKONCE_CONF, ~/.hookonce.conf of the effective user, or
  * /etc/hookonce.conf. path is "" if there is none; conf_load then uses the environment alone. */
 void conf_find(const struct conf_lookup *lookup, char path[CONF_PATH_MAX]);
+/* Returns a command's file: given, which --config has named, or if that is NULL, the one that
+ * conf_find writes to found. */
+const char *conf_choose(const char *given, char found[CONF_PATH_MAX]);
 
 /* Loads path ("": the environment) into *out, which the caller frees with conf_free. After ST_CONF,
  * error holds "FILE:LINE: problem: remedy" and *out holds whatever could be read, such as the log

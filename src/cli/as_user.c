@@ -21,16 +21,12 @@ void as_user_config(const char *path)
 
 void as_user_again(void)
 {
-    const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     char found[CONF_PATH_MAX], name[USER_NAME_MAX];
     const char *path = config;
 
     if (arguments == NULL || geteuid() != 0)
         return;
-    if (path == NULL) {
-        conf_find(&lookup, found);
-        path = found;
-    }
+    path = conf_choose(path, found);
     if (!user_of_file(path, name))
         return;
     fflush(stdout);

@@ -104,10 +104,7 @@ enum status cmd_conf(const char *path, enum conf_need need, struct conf **out)
     const char *wrong;
     enum status status;
 
-    if (path == NULL) {
-        conf_find(&lookup, found);
-        path = found;
-    }
+    path = conf_choose(path, found);
     status = conf_load(path, &lookup, out, error);
     if (status != ST_OK)
         (void)cmd_fail(status, "%s", error);

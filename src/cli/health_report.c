@@ -14,8 +14,7 @@ static void record_config_error(const char *path, struct health *health)
     struct conf *conf = NULL;
     enum status status;
 
-    conf_find(&lookup, found);
-    status = conf_load(path != NULL ? path : found, &lookup, &conf, error);
+    status = conf_load(conf_choose(path, found), &lookup, &conf, error);
     health_fail(health, NULL, ST_CONF, "", status != ST_OK ? error : status_text(ST_CONF));
     conf_free(conf);
 }

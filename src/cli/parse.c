@@ -130,15 +130,12 @@ static enum serving_need need_of(const struct command *c)
  * command cannot work with one. */
 static enum status find_directory(struct command *c)
 {
-    static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     static char found[CONF_PATH_MAX];
     const char *path = given_value(c, "config");
     struct stat st;
 
-    if (path == NULL && reads_default(c)) {
-        conf_find(&lookup, found);
-        path = found;
-    }
+    if (reads_default(c))
+        path = conf_choose(path, found);
     if (path == NULL || stat(path, &st) != 0 || !S_ISDIR(st.st_mode))
         return ST_OK;
     if (c->cmd->run_sites == NULL)
@@ -405,9 +402,7 @@ static bool is_backfill(const struct command *c, const struct line *line)
         line_value(line, "since") == NULL || line_value(line, "forward") != NULL ||
         cmd_find_verb(c->cmd, c->args[0]) == c->cmd)
         return false;
-    if (path == NULL)
-        conf_find(&lookup, found);
-    named = conf_load(path != NULL ? path : found, &lookup, &conf, error) == ST_OK &&
+    named = conf_load(conf_choose(path, found), &lookup, &conf, error) == ST_OK &&
             conf_sink(conf, c->args[0]) != NULL;
     conf_free(conf);
     return named;

@@ -228,10 +228,7 @@ enum status serving_adopt(const char *config, enum serving_need need)
     struct serving serving;
     bool in_project = false;
 
-    if (config == NULL) {
-        conf_find(&lookup, found);
-        config = found;
-    }
+    config = conf_choose(config, found);
     if (config[0] != '\0')
         adopt_by_conf(config);
     else if (url != NULL && need != SERVING_NOTHING)

@@ -74,8 +74,7 @@ static enum status run_alerts(struct command *c)
     enum status status;
 
     as_user_again();
-    conf_find(&lookup, found);
-    status = conf_load(c->config != NULL ? c->config : found, &lookup, &c->conf, error);
+    status = conf_load(conf_choose(c->config, found), &lookup, &c->conf, error);
     if (status == ST_NOMEM || (status != ST_OK && c->conf->alerts.count == 0))
         return cmd_fail(status, "%s", error);
     if (c->conf->alerts.count > 0)

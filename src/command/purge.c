@@ -53,10 +53,9 @@ static enum status load_own_conf(const struct command *c, struct conf **conf)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
-    const char *path = c->config != NULL ? c->config : found;
+    const char *path = conf_choose(c->config, found);
     enum status status;
 
-    conf_find(&lookup, found);
     status = access(path, F_OK) == 0 ? conf_load(path, &lookup, conf, error) : ST_OK;
     if (status == ST_OK)
         return ST_OK;

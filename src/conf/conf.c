@@ -105,6 +105,14 @@ void conf_find(const struct conf_lookup *lookup, char path[CONF_PATH_MAX])
         path[0] = '\0';
 }
 
+const char *conf_choose(const char *given, char found[CONF_PATH_MAX])
+{
+    if (given != NULL)
+        return given;
+    conf_find(&(struct conf_lookup){.need = CONF_NO_SECRETS}, found);
+    return found;
+}
+
 void conf_free(struct conf *conf)
 {
     if (conf == NULL)

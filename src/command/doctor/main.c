@@ -36,17 +36,13 @@ static enum status switch_user(struct doctor *d, const struct command *c, const 
 
 static enum status run_checks(struct command *c)
 {
-    const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
     struct doctor d = {.json = c->json};
     char found[CONF_PATH_MAX];
     const char *path = c->config;
     struct conf *conf;
     struct db *db = NULL;
 
-    if (path == NULL) {
-        conf_find(&lookup, found);
-        path = found;
-    }
+    path = conf_choose(path, found);
     doctor_services(&d, path);
     doctor_find_hosts(&d, path);
     doctor_login(&d, path);

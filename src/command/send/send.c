@@ -92,8 +92,7 @@ static void open_live_route(struct command *c, const struct signer *signer, stru
     char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
     const struct conf_sink *sink;
 
-    conf_find(&lookup, found);
-    if (conf_load(c->config != NULL ? c->config : found, &lookup, &c->conf, error) != ST_OK)
+    if (conf_load(conf_choose(c->config, found), &lookup, &c->conf, error) != ST_OK)
         return;
     sink = route_url_called_sink(c->conf, s->url);
     if (sink == NULL || sink->forwarded == NULL)

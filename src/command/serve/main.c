@@ -36,7 +36,6 @@ static struct endpoint_options endpoint_of(const struct command *c, const struct
 
 static enum status serve_check(struct command *c)
 {
-    static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     static char found[CONF_PATH_MAX];
     const struct endpoint_options endpoint = endpoint_of(c, NULL);
 
@@ -47,9 +46,7 @@ static enum status serve_check(struct command *c)
         if (c->value[i] != NULL)
             return cmd_fail(ST_USAGE, "--%s needs --provider NAME", options[i].name);
     }
-    conf_find(&lookup, found);
-    if (c->config == NULL)
-        c->config = found;
+    c->config = conf_choose(c->config, found);
     if (c->config[0] == '\0')
         return cmd_fail(ST_USAGE, "serve needs --config FILE or a provider, as in: hookonce serve "
                                   "--provider stripe --forward http://127.0.0.1:3000/webhook");
