@@ -1,5 +1,6 @@
-/* report.h: logs and counts a response. Call both when the reply is complete. Neither touches the
- * database: the counts are written later (response_counts.h). */
+/* report.h: reports what became of a request: to the log, to the counts, and to the sender of a
+ * test event. Call these when the reply has its status. None touches the database: the counts are
+ * written later (response_counts.h). */
 #ifndef HOOKONCE_REPORT_H
 #define HOOKONCE_REPORT_H
 
@@ -14,5 +15,9 @@ void report_log_response(const struct request *r);
  * request, and the events of one that got a 5xx or was misrouted. conf may be NULL. */
 void report_count_response(const struct request *r, const struct conf *conf,
                            struct response_counts *counts);
+
+/* Adds Hookonce-Event-Id and, after an error, Hookonce-Error to the reply to a verified test event.
+ * Other replies are left alone. */
+void report_to_test_sender(const struct request *r);
 
 #endif

@@ -24,7 +24,6 @@
 #include "sites/breaker.h"
 #include "sites/sites.h"
 #include "store_or_spool.h"
-#include "test_reply.h"
 
 #include <malloc.h>
 #include <stdlib.h>
@@ -136,7 +135,7 @@ static void end_request(struct responder *responder, struct request *r)
     struct site *site = responder->site;
 
     fill_reply(r);
-    test_reply_explain(r);
+    report_to_test_sender(r);
     report_log_response(r);
     if (site != NULL)
         report_count_response(r, site->conf, &site->counts);

@@ -26,7 +26,7 @@ MUTANTS = {
          ["health/test_hazards.py::Outage::test_nothing_is_called_ok_before_the_alert"]),
         ("a failed test event raises the check", [("src/admin/health/requests.sql", "AS f WHERE NOT test", "AS f")],
          ["health/test_failed_events.py::TestEvents::test_sync"]),
-        ("a provider is told the database's error", [("src/responder/test_reply.c", "!r->test || ", "")],
+        ("a provider is told the database's error", [("src/responder/report.c", "!r->test || ", "")],
          ["health/test_failed_events.py::TestEvents::test_a_real_event_with_the_same_id_counts_and_gets_no_details"]),
         ("hosting: a delivery passes for cron", [("src/admin/health/background.sql", " AND process <> 'responder'", "")],
          ["health/test_hosts.py::Cron::test_healthz_counts_but_no_delivery"]),
