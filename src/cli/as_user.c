@@ -22,11 +22,11 @@ void as_user_config(const char *path)
 void as_user_again(void)
 {
     char found[CONF_PATH_MAX], name[USER_NAME_MAX];
-    const char *path = config;
+    const char *path;
 
     if (arguments == NULL || geteuid() != 0)
         return;
-    path = conf_choose(path, found);
+    path = conf_choose(config, found);
     if (!user_of_file(path, name))
         return;
     fflush(stdout);

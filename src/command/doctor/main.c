@@ -38,11 +38,10 @@ static enum status run_checks(struct command *c)
 {
     struct doctor d = {.json = c->json};
     char found[CONF_PATH_MAX];
-    const char *path = c->config;
+    const char *path = conf_choose(c->config, found);
     struct conf *conf;
     struct db *db = NULL;
 
-    path = conf_choose(path, found);
     doctor_services(&d, path);
     doctor_find_hosts(&d, path);
     doctor_login(&d, path);
