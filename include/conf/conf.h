@@ -274,6 +274,7 @@ struct conf {
     struct conf_spool spool;
     struct conf_alerts alerts;
     int keep[KEEP_KINDS]; /* see conf_retention */
+    int bad_keep_line;    /* a keep_ key on this line is misplaced or may be invalid; 0: none */
     bool healthz;
     bool confine;        /* the responder drops its privileges (confine.h) */
     bool prepare;        /* use prepared statements, which some poolers do not support */

@@ -56,10 +56,10 @@ static enum status load_own_conf(const struct command *c, struct conf **conf)
     const char *path = conf_choose(c->config, found);
     enum status status;
 
-    status = access(path, F_OK) == 0 ? conf_load(path, &lookup, conf, error) : ST_OK;
+    status = path[0] != '\0' ? conf_load(path, &lookup, conf, error) : ST_OK;
     if (status == ST_OK)
         return ST_OK;
-    if (status != ST_CONF || conf_sets_any_retention(*conf))
+    if (status != ST_CONF || conf_sets_any_retention(*conf) || (*conf)->bad_keep_line > 0)
         return cmd_fail(status, "%s", error);
     cmd_warn("using the default for each time that no option gives: %s", error);
     return ST_OK;
@@ -82,6 +82,10 @@ static void log_key(struct actor *actor, enum conf_retained kind, int seconds)
 static enum status choose_times(const struct command *c, const struct conf *conf, struct purge *p,
                                 struct actor *actor)
 {
+    /* An error in a section leaves the rest of the file usable. */
+    if (conf != NULL && conf->bad_keep_line > 0)
+        return cmd_fail(ST_CONF, "%s:%d: nothing was purged: move this key above the first section",
+                        conf->source, conf->bad_keep_line);
     for (enum conf_retained kind = 0; kind < KEEP_KINDS; kind++) {
         p->seconds[kind] =
             c->value[kind] != NULL ? c->number[kind] / 1000 : conf_retention(conf, kind);
