@@ -42,7 +42,7 @@ const char *events_format_time(int64_t time, char out[EVENTS_TIME_MAX]);
 
 /* The rows of hookonce list, and those of the dashboard, which pages with a cursor. */
 extern const struct view events_view, events_cursor_view;
-extern const struct view_column events_columns[]; /* of events_cursor_view */
+extern const struct view_column events_cursor_columns[];
 
 struct events_scan {
     const struct view *view;

@@ -1,6 +1,6 @@
 /* findings.h: the list of problems, which health.h computes and every view only renders.
- * A new code needs a row in finding_table.c, an entry in reference/findings.md and a scenario in
- * test_findings.py. Times are in seconds since 1970; 0 is unknown. */
+ * "Add a finding" in src/doc/dev/contributing.md lists what a new code needs. Times are in seconds
+ * since 1970; 0 is unknown. */
 #ifndef HOOKONCE_ADMIN_FINDINGS_H
 #define HOOKONCE_ADMIN_FINDINGS_H
 

@@ -83,7 +83,7 @@ const struct view events_view = {
     .spare = "|del|att|received|",
 };
 
-const struct view_column events_columns[] = {
+const struct view_column events_cursor_columns[] = {
     {"received_at", NULL, "received", VIEW_TIME},
     {"event_id", "event_id", "event", VIEW_WORD},
     {"event_type", "event_type", "type", VIEW_TEXT},
@@ -98,7 +98,7 @@ const struct view_column events_columns[] = {
 };
 
 const struct view events_cursor_view = {
-    .columns = events_columns,
+    .columns = events_cursor_columns,
     .from = events_from_cursor_sql,
     .none = "no events",
 };

@@ -14,7 +14,7 @@
 enum { ROWS = 50, INVOICES = 500 };
 enum { INDEX_MS = 50, INDEX_ALL_MS = 600 }; /* spent on indexing: by default, and with "all" */
 
-static const struct view receipts = {.columns = events_columns};
+static const struct view receipts = {.columns = events_cursor_columns};
 
 /* Adds a column's values to the ids. */
 static void collect(const struct view *view, const struct db_rows *rows, const char *name,

@@ -9,7 +9,7 @@
 #include "admin/health.h"
 
 /* Runs a query, which may refer to the parts of admin/sql.h. Findings point into its rows, so h
- * keeps them until health_release. */
+ * keeps them until health_release. ST_INTERNAL: h already has HEALTH_RESULTS_MAX results. */
 enum status health_query(struct health *h, struct db *db, const char *sql,
                          const struct db_params *params, struct db_rows **rows) MUST_CHECK;
 /* Returns the parameters of a query that uses the totals of admin/backlog.sql. */

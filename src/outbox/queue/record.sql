@@ -7,7 +7,7 @@
 
 -- set: record $results $long_backoff
 
--- part: record_ours
+-- part: record_still_leased
 -- Reads the results, and locks the deliveries that still have our lease token. The outcome is
 --   delivered or superseded, which finish the delivery; failed or dead;
 --   returned (it was never started) or running (its lease is renewed).
@@ -49,7 +49,7 @@ SELECT key FROM (SELECT array_agg(id) AS ids, sink, outcome, jsonb_object_agg(id
 -- name: sink_queue_record_delivered
 -- with: record
 -- The second column lists the destinations for which this is a sign of recovery.
--- include: record_ours
+-- include: record_still_leased
 SELECT
   -- include: record_tokens
   , (SELECT string_agg(destination, ' ') FROM (SELECT DISTINCT destination FROM ours) AS signs WHERE (
@@ -61,7 +61,7 @@ SELECT
 
 -- name: sink_queue_record_others
 -- with: record
--- include: record_ours
+-- include: record_still_leased
 , unfinished AS (
   SELECT * FROM ours WHERE outcome IN ('failed', 'dead', 'returned', 'running')
 ), kept AS (

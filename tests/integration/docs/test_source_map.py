@@ -28,4 +28,5 @@ class Map(unittest.TestCase):
     def test_each_step_starts_in_its_file(self):
         steps = re.findall(r"(?m)^\| \**`([\w/]+\.\w+)`\** \| `(\w+)` \|", MAP)
         self.assertIn(("inbox/receive.c", "receive_sync"), steps)
-        self.assertEqual([(file, name) for file, name in steps if not re.search(r"\b%s\b" % name, (SOURCE / file).read_text())], [])
+        definition = r"(?m)^(\w.*[ *]|-- (name|part): )%s\b"
+        self.assertEqual([(file, name) for file, name in steps if not re.search(definition % name, (SOURCE / file).read_text())], [])
