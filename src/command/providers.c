@@ -432,7 +432,7 @@ static enum status providers_list(struct command *c)
     status = read_providers(c, providers, &count);
     if (status == ST_OK && c->json)
         status = print_providers_json(providers, count);
-    else if (status == ST_OK && c->count > 0)
+    else if (status == ST_OK && count == 1)
         print_one(&providers[0]);
     else if (status == ST_OK)
         print_table(providers, count);
