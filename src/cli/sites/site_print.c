@@ -90,18 +90,16 @@ static void add_site(struct jsonbuild sites, const struct site_entry *site, cons
         own = "{}";
     buf_init(&json, INT32_MAX);
     jsonpath_compact(own, &json);
-    if (site->result.status != ST_OK)
-        jsonpath_remove(&json, "error", false);
     if (buf_failed(&json))
         buf_starve(sites.out);
     else
         jsonbuild_members(item, json.data, json.len);
     jsonbuild_text(item, "site", site->name);
     jsonbuild_number(item, "exit_code", status_exit(site->result.status));
-    if (site->result.status != ST_OK) {
+    if (site->result.status != ST_OK && jsontext_member(own, "error") == NULL)
         jsonbuild_text(item, "error", status_word(site->result.status));
+    if (site->result.status != ST_OK)
         jsonbuild_text(item, "message", site_error(site));
-    }
     if (failed != NULL && jsontext_member(own, "status") == NULL)
         jsonbuild_text(item, "status", failed);
     buf_release(&json);
