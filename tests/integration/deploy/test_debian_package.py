@@ -147,7 +147,7 @@ class Upgraded(unittest.TestCase):
     def test_it_says_if_it_may_not(self):
         db = self.site("other")
         self.assertRegex(self.upgrade(), "(?s)belong to the role other.*/etc/hookonce.conf was not migrated.*hookonce migrate")
-        self.assertEqual(self.version(db), ("47", ""))
+        self.assertEqual(self.version(db), ("45", "other"))
 
     def test_it_creates_no_tables(self):
         db = self.site(None)
