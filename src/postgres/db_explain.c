@@ -31,11 +31,14 @@ static const struct cause *find_cause(const char *message)
     return NULL;
 }
 
-/* Copies the line of a message that has a text, without the server's address before the reason. */
+/* Copies the line of a message that has a text, or else its first line, without the server's
+ * address before the reason. */
 static void copy_reason(const char *message, const char *text, char reason[DB_ERROR_MAX])
 {
     const char *line = strstr(message, text), *address_end;
 
+    if (line == NULL)
+        line = message;
     while (line > message && line[-1] != '\n')
         line--;
     snprintf(reason, DB_ERROR_MAX, "%.*s", (int)strcspn(line, "\n"), line);
