@@ -376,7 +376,7 @@ void conf_read_lines(struct conf_reader *r, struct buf *text)
             open_section(r, line);
         else if (strchr("#;", line[0]) == NULL && reads_keys(r))
             read_key(r, line);
-        if (strncasecmp(line, "keep_", strlen("keep_")) == 0 &&
+        if (strncasecmp(line, "keep", strlen("keep")) == 0 &&
             (r->where != CONF_GLOBAL || r->status != ST_OK))
             r->target.conf->bad_keep_line = r->target.line;
     }

@@ -77,13 +77,13 @@ class RetentionKeys(Forward):
         self.configure(STRIPE)
         self.store(40)
         invalid = "nonsense = 1\nkeep_payloads = 90d\n", "keep_payloads = ninety days\n", "keep_payloads 90d\n", "Keep_Payload = 90d\n"
-        misplaced = STRIPE + "keep_payloads = 90d\n"
-        for text in *(top + STRIPE for top in invalid), misplaced:
+        misplaced = [STRIPE + key + " = 90d\n" for key in ("keep_payloads", "keep-payloads", "keep payloads")]
+        for text in *(top + STRIPE for top in invalid), *misplaced:
             self.configure(text)
             for options in (), ("--database", self.db.url):
                 run = self.operator("purge", *options, env=hook.environment())
                 self.assertEqual((run.returncode, self.left()), (3, {40: True}), run)
-                self.assertRegex(run.stderr, "above the first section" if text == misplaced else r":\d+: ")
+                self.assertRegex(run.stderr, "above the first section" if text in misplaced else r":\d+: ")
 
     def test_each_site_has_its_own(self):
         self.configure("keep_payloads = 90d\n" + STRIPE)
