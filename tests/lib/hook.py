@@ -40,6 +40,7 @@ sys.path[:0] = glob.glob(TESTS + "/lib/[a-z]*/")
 TEMPLATE = "migrated"  # the database that each test copies
 SECRET = "whsec_test_secret"
 PATH = "/stripe/billing"
+ENDPOINT = "[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s" % (PATH, SECRET)
 SANITIZED = "asan" in BUILD  # slower, and larger in memory
 NOWHERE = "/proc/nowhere"  # a path that nobody can make
 PATIENCE = 300  # seconds after which something hangs, on any machine
@@ -554,6 +555,27 @@ class Case(unittest.TestCase):
     def cgi(self, body, secret=SECRET, t=None, argv=(), **more):
         """A signed delivery by plain CGI."""
         return cgi(self.env, signed(body, secret, t, **more), body, argv)
+
+    def write_conf(self, *lines):
+        """Writes the configuration that the test's programs use from now on: the test's database, and then the lines.
+        ENDPOINT is the section for the deliveries of cgi(). Returns the file's path."""
+        path = self.env["HOOKONCE_CONF"] = os.path.join(_scratch, self.db.name + ".conf")
+        with open(os.open(path + ".new", os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as f:
+            print("database = " + self.db.url, *lines, sep="\n", file=f)
+        os.replace(path + ".new", path)  # a running program must not see half of it
+        return path
+
+    def hookonce(self, *args, code=0, input="", **env):
+        """Runs a command, and checks its exit code unless code is None. The result has .stdout and .stderr as text."""
+        run = subprocess.run([OPERATOR, *args], env={**self.env, **env}, input=input, capture_output=True, encoding="utf-8",
+                             timeout=PATIENCE)
+        if code is not None:
+            self.assertEqual(run.returncode, code, run)
+        return run
+
+    def drain_queue(self, *args, **more):
+        """Applies and sends whatever is due, as a run of cron does."""
+        return self.hookonce("worker", "--drain", *args, **more)
 
     def hold_retries(self):
         """Extends a sink's backoff of seconds to ten minutes, so that a stall causes no extra attempt. Like the short backoff,
