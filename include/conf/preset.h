@@ -40,6 +40,8 @@ struct preset {
     const char *yours; /* the "yours = KEY = VALUE" lines, which the user completes; or NULL */
     /* How setup asks for a secret that is not a signing secret; may be NULL. */
     const char *prompt;
+    /* The default of that key for the endpoint's HTTP forwards; may be NULL. */
+    const char *success_text;
     bool cloudevents; /* "cloudevents = on": it uses the HTTP binding of CloudEvents */
     /* "sometimes_unsigned = on": by a fault of its own the provider may omit the signature, and
      * signs the retry. */
