@@ -14,8 +14,9 @@ prepare_configuration() {
     export HOOKONCE_CONF=${HOOKONCE_CONF:-/etc/hookonce.conf}
     [ ! -d "$HOOKONCE_CONF" ] || fail "$HOOKONCE_CONF is a directory: check that the mounted file exists on the host"
     settings=$($hookonce config) && return 0
-    [[ $HOOKONCE_CONF == "$runtime"/* ]] || exit 3
-    fail "that file is generated from the container's variables: the key url comes from HOOKONCE_URL, and so on"
+    [[ $HOOKONCE_CONF != "$runtime"/* ]] ||
+        fail "that file is generated from the container's variables: the key url comes from HOOKONCE_URL, and so on"
+    [ -n "$settings" ] || exit 3 # config prints them if events can be received despite the error
 }
 
 explain_spool() {

@@ -21,7 +21,7 @@ enum purge_count {
 };
 
 struct purge {
-    int64_t seconds[KEEP_KINDS]; /* retention; all but payloads and keys may be KEEP_FOREVER */
+    int64_t seconds[KEEP_KINDS]; /* retention, or KEEP_FOREVER */
     const struct conf *conf;     /* may be NULL; the messages that its sinks take never expire */
     int batch_blocks;            /* blocks of the inbox in each transaction */
     bool logs_options;           /* log a run with new options even if it changed nothing */

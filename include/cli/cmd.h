@@ -49,15 +49,16 @@ const char *cmd_option_name(const struct cmd_option *o) MUST_CHECK;
 
 /* Flags of struct cmd: what the program reads and opens before it runs the command. */
 enum cmd_needs {
-    CMD_CONFIG = 1 << 0, /* --config alone: the command reads the file itself, if at all */
-    CMD_CONF = 1 << 1,   /* the configuration, always */
-    CMD_URL = 1 << 2,    /* a connection string: --database, else the configuration's */
-    CMD_DB = 1 << 3,     /* a session with the database of --database or the configuration */
-    CMD_PAGES = 1 << 4,  /* --limit and --page */
-    CMD_JSON = 1 << 5,   /* --json: rows as an array */
-    CMD_YES = 1 << 6,    /* --yes: cmd_confirmed does not ask */
-    CMD_PERIOD = 1 << 7, /* --since and --until */
-    CMD_DRY = 1 << 8,    /* --dry-run: cmd_confirmed lets nothing happen */
+    CMD_CONFIG = 1 << 0,   /* --config alone: the command reads the file itself, if at all */
+    CMD_CONF = 1 << 1,     /* the configuration, always */
+    CMD_URL = 1 << 2,      /* a connection string: --database, else the configuration's */
+    CMD_DB = 1 << 3,       /* a session with the database of --database or the configuration */
+    CMD_PAGES = 1 << 4,    /* --limit and --page */
+    CMD_JSON = 1 << 5,     /* --json: rows as an array */
+    CMD_YES = 1 << 6,      /* --yes: cmd_confirmed does not ask */
+    CMD_PERIOD = 1 << 7,   /* --since and --until */
+    CMD_DRY = 1 << 8,      /* --dry-run: cmd_confirmed lets nothing happen */
+    CMD_ANY_CONF = 1 << 9, /* with --database too, whatever can be read of a configuration file */
 };
 
 #define CMD_OPTIONS_MAX 16 /* a command's own options */
@@ -112,7 +113,7 @@ struct command {
 
     /* Read and opened because cmd->needs asks for it. */
     const char *config;            /* --config, may be NULL */
-    struct conf *conf;             /* NULL with --database, unless CMD_CONF is needed */
+    struct conf *conf;             /* NULL with --database, unless CMD_CONF or CMD_ANY_CONF */
     const char *url;               /* --database, may be NULL */
     const struct conf *url_source; /* from which url was read */
     struct db *db;

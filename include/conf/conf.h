@@ -2,8 +2,8 @@
  * file, or from the environment alone (DATABASE_URL, STRIPE_WEBHOOK_SECRET). Each key is a row in a
  * table, which says how to parse, validate and print it.
  *
- * An error is one message with the file, the line and the remedy. An error inside an endpoint, a
- * sink or [alerts] is stored in that section's member "wrong", and the other sections stay usable.
+ * An error is one message with the file, the line and the remedy. It stops only what depends on it:
+ * the job that needs the key (enum conf_job), or else the section, whose member "wrong" holds it.
  *
  * A struct conf owns all its strings, and conf_free wipes the secrets. This module never contacts
  * the database. */
@@ -47,6 +47,17 @@
 #define CONF_TENANT_PART "{tenant}"
 /* The variable that has the URL of hookonce serve, in its parts and in the commands that use it. */
 #define CONF_SERVE_URL "HOOKONCE_SERVE_URL"
+
+/* What needs a key, and so what an error in it stops. Each row of the tables of keys names one. */
+enum conf_job {
+    JOB_RECEIVE,   /* the key's section is unusable; for a global key, the whole file is */
+    JOB_SEND,      /* the sink gets nothing, but events are stored and queued for it */
+    JOB_PURGE,     /* nothing is removed */
+    JOB_RETRY,     /* handlers get the highest number of attempts */
+    JOB_RECONCILE, /* the endpoint has no key for the provider's API */
+    JOB_NONE,      /* everything works with the key's default */
+    CONF_JOBS
+};
 
 /* A secret as it is written in the file: a literal, env:NAME or file:PATH. */
 struct conf_secret {
@@ -92,6 +103,7 @@ struct conf_endpoint {
     bool spools;     /* uses the spool, if there is one */
 
     struct conf_forwards forwards;
+    const char *send_error; /* in a key of JOB_SEND; its forwards get it as their "wrong" */
     const char *event_time; /* the place of the provider's time, or CONF_TIME_OFF; NULL: unknown */
     bool builtin_handlers;
 
@@ -106,12 +118,13 @@ struct conf_endpoint {
     const char *recurring; /* event types whose ids can be reused; NULL or "off": none */
     int duplicate_window;  /* see conf_duplicate_window */
 
-    const char *context; /* selection for request_context; NULL: the default */
-    int livemode;        /* 1: process only live events; 0: only test events; -1: both */
-    const char *account; /* whose events to process: "none", "any" or an account */
-    const char *api;     /* URL of the provider's API; NULL: the default */
-    const char *api_key; /* for requests to that API; NULL: none */
-    int line;            /* of the section */
+    const char *context;   /* selection for request_context; NULL: the default */
+    int livemode;          /* 1: process only live events; 0: only test events; -1: both */
+    const char *account;   /* whose events to process: "none", "any" or an account */
+    const char *api;       /* URL of the provider's API; NULL: the default */
+    const char *api_key;   /* for requests to that API; NULL: none */
+    const char *api_error; /* why api_key could not be read; or NULL */
+    int line;              /* of the section */
     struct conf_secrets written, written_key, written_token, written_certificate;
     const struct preset *preset; /* NULL for provider hmac */
     struct scheme own;    /* the keys that describe the signature; for hmac, the whole scheme */
@@ -165,6 +178,8 @@ struct conf_sink {
     const char *kind;  /* the word in its section's header: "sink" or "forward" */
     const char *wrong; /* as in struct conf_endpoint */
     bool inaccessible; /* likewise */
+    const char
+        *send_error; /* in a key of JOB_SEND; becomes "wrong" without stopping the endpoint */
     enum conf_sink_type type;
     struct scheme_policy policy; /* for http: the URL and the secrets, of which the first signs */
     const char *command;         /* for exec */
@@ -251,10 +266,9 @@ enum conf_retained {
     KEEP_RESPONSES,
     KEEP_KINDS
 };
-enum {
-    KEEP_FOREVER = -1,
-    KEEP_RECEIPTS_MIN_DAYS = 30, /* as long as Stripe can resend an event */
-};
+enum { KEEP_RECEIPTS_MIN_DAYS = 30 }; /* as long as Stripe can resend an event */
+/* A thousand years in seconds, so that it compares and subtracts like any other retention. */
+#define KEEP_FOREVER (INT64_C(1000) * 365 * 86400)
 
 struct conf {
     /* The users with write access to the dashboard, separated by spaces or commas; NULL: nobody. */
@@ -274,8 +288,11 @@ struct conf {
     const char *base_url;
     struct conf_spool spool;
     struct conf_alerts alerts;
-    int keep[KEEP_KINDS]; /* see conf_retention */
-    int bad_keep_line;    /* a keep_ key on this line is misplaced or may be invalid; 0: none */
+    /* The first error of each job; NULL: none. Those of receiving, sending and reconciling are in
+     * the sections, except for an error that makes the whole file unusable. */
+    const char *errors[CONF_JOBS];
+    int64_t keep[KEEP_KINDS]; /* see conf_retention */
+    int handler_attempts;     /* before an event is dead-lettered; 0: the worker decides */
     bool healthz;
     bool confine;        /* the responder drops its privileges (confine.h) */
     bool prepare;        /* use prepared statements, which some poolers do not support */
@@ -326,7 +343,7 @@ const char *conf_choose(const char *given, char found[CONF_PATH_MAX]);
 
 /* Loads path ("": the environment) into *out, which the caller frees with conf_free. After ST_CONF,
  * error holds "FILE:LINE: problem: remedy" and *out holds whatever could be read, such as the log
- * file. After ST_OK, individual sections may still have errors: see conf_section_error. */
+ * file. After ST_OK, sections and jobs may still have errors: see conf_error_at. */
 enum status conf_load(const char *path, const struct conf_lookup *lookup, struct conf **out,
                       char error[CONF_ERROR_MAX]) MUST_CHECK;
 /* Makes a configuration from a connection string alone, written like the key "database" (also as
@@ -340,17 +357,28 @@ enum status conf_provider(const struct preset *preset, struct conf **out,
 void conf_free(struct conf *conf);
 /* Returns for how many seconds purge keeps a kind of data, or KEEP_FOREVER. conf NULL: the default.
  */
-int conf_retention(const struct conf *conf, enum conf_retained kind) MUST_CHECK;
+int64_t conf_retention(const struct conf *conf, enum conf_retained kind) MUST_CHECK;
 /* Returns whether a key sets that time. conf may be NULL. */
 bool conf_sets_retention(const struct conf *conf, enum conf_retained kind) MUST_CHECK;
 bool conf_sets_any_retention(const struct conf *conf) MUST_CHECK;
+/* Parses "forever", or a time of at most 100 years in the form of conf_time. Returns 0 if it is
+ * neither. */
+int64_t conf_retention_seconds(const char *text) MUST_CHECK;
+/* Appends a retention as a keep_ key takes it. */
+void conf_retention_text(int64_t seconds, struct buf *out);
 /* Returns whether the configuration file, or a secret file that was read, has changed. */
 bool conf_changed(const struct conf *conf) MUST_CHECK;
 /* Returns whether every env:NAME that was resolved while loading has the same value for this
  * request. If not, the request needs a configuration of its own. */
 bool conf_variables_match(const struct conf *conf, const struct conf_lookup *lookup) MUST_CHECK;
-/* Returns the error of the n-th section that has one, counting from 0; NULL after the last. */
-const char *conf_section_error(const struct conf *conf, int n) MUST_CHECK;
+/* Returns the n-th error of the sections and then the jobs, counting from 0; NULL after the last.
+ */
+const char *conf_error_at(const struct conf *conf, int n) MUST_CHECK;
+/* Returns whether no endpoint has an error. */
+bool conf_can_receive(const struct conf *conf) MUST_CHECK;
+/* Returns whether neither an endpoint nor a sink has one, so that a name that is missing from the
+ * configuration, which may be NULL, has really been removed. */
+bool conf_has_all_sections(const struct conf *conf) MUST_CHECK;
 /* Returns whether a name consists of 1 to max_len letters, digits, - and _. Such a name is safe in
  * a log line and in a shell command. */
 bool conf_plain_name(const char *name, size_t max_len) MUST_CHECK;
@@ -375,8 +403,9 @@ bool conf_sink_takes_turns(const struct conf_sink *sink) MUST_CHECK;
 
 /* Whose secrets a running program uses. */
 enum { CONF_USES_ENDPOINTS = 1, CONF_USES_SINKS = 2 };
-/* Returns why a running program keeps old instead of next: an error in a section that had none.
- * NULL if there is no such error. An inaccessible secret counts only if the program uses it. */
+/* Returns why a running program keeps old instead of next: an error in a section or job that had
+ * none. NULL if there is no such error. An inaccessible secret counts only if the program uses it.
+ */
 const char *conf_new_error(const struct conf *old, const struct conf *next, int uses) MUST_CHECK;
 
 /* Returns the endpoint for a request path, ignoring a final slash; NULL if there is none. A fixed
@@ -440,6 +469,9 @@ const char *conf_channel_error(const struct conf_alerts *alerts,
                                const struct conf_channel *channel);
 /* Returns whether a channel runs sendmail or a command. */
 bool conf_alerts_run_programs(const struct conf_alerts *alerts) MUST_CHECK;
+/* Returns whether the responder may run a program after a response. It then has no sandbox, because
+ * a program such as sendmail may need the privileges that the sandbox removes. */
+bool conf_responder_runs_programs(const struct conf *conf) MUST_CHECK;
 
 bool conf_has_sink(const struct conf *conf, enum conf_sink_type type);
 /* Returns whether a sink takes handlers' messages, which then need routing. */

@@ -27,6 +27,9 @@ struct claim_policy {
 
 /* 10 attempts, a lease of 2 minutes, 30 seconds a statement. */
 extern const struct claim_policy claim_policy_default;
+/* Gives a policy its site's configuration, which may be NULL. The key handler_attempts replaces the
+ * policy's own number, so that all processes of a site agree. */
+void claim_policy_configure(struct claim_policy *policy, struct retry_keys keys);
 
 /* Claimed receipts. Owns the rows; claims_release is legal on a zeroed struct. */
 struct claims {

@@ -140,7 +140,9 @@ static void bind_step(struct db_params *params, const struct purge *purge, enum 
 {
     BIND(params, purge_step, .seconds = INT(purge->seconds[age]), .after_id = INT(from),
          .key_seconds = INT(purge->seconds[KEEP_RECEIPTS]),
-         .message_seconds = INT(purge->seconds[KEEP_MESSAGES]),
+         .message_seconds = purge->seconds[KEEP_MESSAGES] == KEEP_FOREVER
+                                ? INT_NULL
+                                : INT(purge->seconds[KEEP_MESSAGES]),
          .kinds = TEXT(sinks->kinds.len > 0 ? sinks->kinds.data : NULL),
          .dispatched = BOOL(sinks->dispatched != 0));
 }

@@ -58,9 +58,9 @@ SELECT receipts.*,
        (SELECT count(*) FROM webhook_reviews WHERE resolved_at < reviews)
   FROM (SELECT now() - make_interval(secs => $payload_seconds) AS payloads,
                now() - make_interval(secs => $key_seconds) AS keys,
-               now() - make_interval(secs => nullif($dead_letter_seconds, -1)) AS dead_letters,
-               now() - make_interval(secs => nullif($message_seconds, -1)) AS messages,
-               now() - make_interval(secs => nullif($review_seconds, -1)) AS reviews) AS cutoff,
+               now() - make_interval(secs => $dead_letter_seconds) AS dead_letters,
+               now() - make_interval(secs => $message_seconds) AS messages,
+               now() - make_interval(secs => $review_seconds) AS reviews) AS cutoff,
        LATERAL (SELECT count(*) FILTER (WHERE processed_at < payloads AND processed_at >= keys AND NOT (forwarding OR dead_forward)
                                           AND :receipt_has_content),
                        count(*) FILTER (WHERE processed_at < keys AND NOT forwarding AND (NOT dead_forward OR received_at < dead_letters)),
@@ -149,14 +149,14 @@ SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM (TABLE deleted UNION ALL
 -- name: purge_untaken_messages
 -- with: purge_step
 -- A part: a relation of the messages that no sink takes and that are due to be purged. They are blanked $message_seconds
--- after they were written, unless $message_seconds is -1, and are expired after both that time and $key_seconds.
+-- after they were written, unless $message_seconds is null, and are expired after both that time and $key_seconds.
 --   $kinds the pairs of aggregate type and event type that the configured sinks take; null if unknown
 --   $dispatched a dispatcher has run
 -- A dispatcher marks such a message as unrouted, but a site without sinks runs no dispatcher. Where one has run,
 -- a message that is not routed may only be waiting for it. That message is kept until it expires, and if the sinks
 -- are unknown, also until that much time has passed since it was requeued and since a dispatcher was last seen.
 (SELECT id, created_at < expiry AS expired
-   FROM outbox, (SELECT now() - make_interval(secs => nullif($message_seconds, -1)), now() - make_interval(secs => greatest($key_seconds, $message_seconds)))
+   FROM outbox, (SELECT now() - make_interval(secs => $message_seconds), now() - make_interval(secs => greatest($key_seconds, $message_seconds)))
                 AS cutoff (redaction, expiry)
   WHERE sink IS NULL AND created_at < greatest(redaction, expiry)
     AND (:message_unrouted AND NOT coalesce(redacted, false)

@@ -38,6 +38,18 @@ static enum status open_site_db(struct command *c)
     return ST_OK;
 }
 
+/* Reports no error in the file: the command finds those that concern it in conf->errors. */
+static enum status read_any_conf(struct command *c)
+{
+    const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
+    char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
+    const char *path = conf_choose(c->config, found);
+
+    if (path[0] != '\0' && conf_load(path, &lookup, &c->conf, error) == ST_NOMEM)
+        return cmd_fail(ST_NOMEM, "out of memory");
+    return ST_OK;
+}
+
 /* Reads the configuration and opens the database, as far as the command needs them. */
 static enum status open_needs(struct command *c)
 {
@@ -49,6 +61,8 @@ static enum status open_needs(struct command *c)
     if (status == ST_OK && (needs & CMD_DB) != 0)
         status =
             c->site != NULL ? open_site_db(c) : cmd_db(c->conf, c->url, c->cmd->seconds, &c->db);
+    if (status == ST_OK && (needs & CMD_ANY_CONF) != 0 && c->conf == NULL)
+        status = read_any_conf(c);
     return status;
 }
 
@@ -112,7 +126,7 @@ enum status cmd_conf(const char *path, enum conf_need need, struct conf **out)
         cmd_warn("or run the command with sudo");
     if (*out == NULL)
         return status;
-    for (int n = 0; (wrong = conf_section_error(*out, n)) != NULL; n++)
+    for (int n = 0; (wrong = conf_error_at(*out, n)) != NULL; n++)
         cmd_warn("%s", wrong);
     if (status == ST_OK && (*out)->log != NULL)
         log_open((*out)->log);

@@ -91,7 +91,7 @@ static enum status print_conf(struct command *c)
     if (!db_readable(c->conf->database, wrong))
         return cmd_fail(ST_CONF, "%s: database: %s", c->conf->source, wrong);
     buf_init(&out, 1 << 20);
-    if (conf_section_error(c->conf, 0) != NULL)
+    if (!conf_can_receive(c->conf))
         return ST_CONF; /* cmd_conf has said why */
     warn_of_credentials(c->conf);
     warn_of_tenants(c->conf);
@@ -103,7 +103,7 @@ static enum status print_conf(struct command *c)
     if (c->conf->mistake != NULL)
         return cmd_fail(ST_CONF, "%s:%d: %s", c->conf->source, c->conf->mistake_line,
                         c->conf->mistake);
-    return ST_OK;
+    return conf_error_at(c->conf, 0) != NULL ? ST_CONF : ST_OK;
 }
 
 const struct cmd cmd_config = {

@@ -46,46 +46,41 @@ static enum status purge_check(struct command *c)
     return ST_OK;
 }
 
-/* With --database, no configuration has been read. Its keys must count all the same, because the
- * defaults would remove what they keep. For the same reason, an invalid file is an error if it has
- * such a key. The caller frees *conf, which is NULL if there is no file. */
-static enum status load_own_conf(const struct command *c, struct conf **conf)
+/* A default must never replace a key that was meant to keep data for longer. */
+static enum status check_conf(const struct command *c)
 {
-    const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
-    char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
-    const char *path = conf_choose(c->config, found);
-    enum status status;
+    const bool has_times = c->value[KEEP_PAYLOADS] != NULL && c->value[KEEP_RECEIPTS] != NULL;
 
-    status = path[0] != '\0' ? conf_load(path, &lookup, conf, error) : ST_OK;
-    if (status == ST_OK)
+    if (c->conf == NULL)
         return ST_OK;
-    if (status != ST_CONF || conf_sets_any_retention(*conf) || (*conf)->bad_keep_line > 0)
-        return cmd_fail(status, "%s", error);
-    cmd_warn("using the default for each time that no option gives: %s", error);
+    if (c->conf->errors[JOB_PURGE] != NULL)
+        return cmd_fail(ST_CONF, "nothing was purged: %s",
+                        c->url != NULL || c->site != NULL ? c->conf->errors[JOB_PURGE]
+                                                          : "correct the configuration first");
+    if (c->conf->errors[JOB_RECEIVE] != NULL && !has_times)
+        cmd_warn("using the default for each time that no option gives: %s",
+                 c->conf->errors[JOB_RECEIVE]);
     return ST_OK;
 }
 
 /* The health check learns from the audit log how long purge keeps payloads, so a time from a key is
  * logged like an option. */
-static void log_key(struct actor *actor, enum conf_retained kind, int seconds)
+static void log_key(struct actor *actor, enum conf_retained kind, int64_t seconds)
 {
     struct buf text;
 
     buf_init(&text, 64);
-    conf_time_text(seconds, &text);
-    if (!buf_failed(&text) && seconds != KEEP_FOREVER)
+    conf_retention_text(seconds, &text);
+    if (!buf_failed(&text) && (seconds != KEEP_FOREVER || kind == KEEP_PAYLOADS))
         actor_append(actor, options[kind].name, text.data);
     buf_release(&text);
 }
 
 /* Takes each time from its option, else from its key, else from the key's default. */
-static enum status choose_times(const struct command *c, const struct conf *conf, struct purge *p,
-                                struct actor *actor)
+static enum status choose_times(const struct command *c, struct purge *p, struct actor *actor)
 {
-    /* An error in a section leaves the rest of the file usable. */
-    if (conf != NULL && conf->bad_keep_line > 0)
-        return cmd_fail(ST_CONF, "%s:%d: nothing was purged: move this key above the first section",
-                        conf->source, conf->bad_keep_line);
+    const struct conf *conf = c->conf;
+
     for (enum conf_retained kind = 0; kind < KEEP_KINDS; kind++) {
         p->seconds[kind] =
             c->value[kind] != NULL ? c->number[kind] / 1000 : conf_retention(conf, kind);
@@ -154,18 +149,17 @@ static enum status purge(struct command *c)
 {
     struct progress progress = {clock_ms(), clock_ms(), isatty(STDOUT_FILENO) != 0,
                                 c->site != NULL};
-    struct purge p = {.conf = c->conf,
+    /* The sinks of the configuration may not be those of another --database. */
+    struct purge p = {.conf = c->url == NULL ? c->conf : NULL,
                       .batch_blocks = (int)c->number[BLOCKS],
                       .progress = show_progress,
                       .context = &progress,
                       .index_progress = isatty(STDERR_FILENO) != 0 ? progress_of_index : NULL};
     struct actor *actor = cmd_actor(c, NULL);
-    struct conf *own = NULL;
-    enum status status = c->conf == NULL ? load_own_conf(c, &own) : ST_OK;
+    enum status status = check_conf(c);
 
     if (status == ST_OK)
-        status = choose_times(c, c->conf != NULL ? c->conf : own, &p, actor);
-    conf_free(own);
+        status = choose_times(c, &p, actor);
     if (status != ST_OK)
         return status;
     if (c->dry_run) {
@@ -191,7 +185,7 @@ const struct cmd cmd_purge = {
             "dead letters, sent messages and reviews are kept, and response counts for 60d.\n"
             "Safe under live traffic and to interrupt.",
     .options = options,
-    .needs = CMD_CONFIG | CMD_URL | CMD_DB | CMD_DRY,
+    .needs = CMD_CONFIG | CMD_ANY_CONF | CMD_URL | CMD_DB | CMD_DRY,
     .seconds = PURGE_STEP_MS / 1000,
     .check = purge_check,
     .run = purge,

@@ -176,7 +176,8 @@ static enum status reconcile_endpoint(struct command *c, const struct conf_endpo
 /* Sites differ, so in a directory an endpoint that is not set up for reconcile is no error. */
 static bool is_selected(const struct command *c, const struct conf_endpoint *e)
 {
-    return c->site == NULL || e->wrong != NULL || (e->api_key != NULL && reconcile_supports(e));
+    return c->site == NULL || e->wrong != NULL || e->api_error != NULL ||
+           (e->api_key != NULL && reconcile_supports(e));
 }
 
 /* Lists the usable endpoints that are selected, and reports the others. */
@@ -191,7 +192,7 @@ static enum status select_endpoints(const struct command *c, const struct conf_e
     for (int i = 0; i < candidates; i++) {
         const struct conf_endpoint *e = &first[i];
 
-        if (is_selected(c, e) && e->wrong == NULL)
+        if (is_selected(c, e) && e->wrong == NULL && e->api_error == NULL)
             selected[(*count)++] = e;
         else if (is_selected(c, e) && tenant_of(e->name) != NULL)
             status = cmd_fail(ST_CONF, "%s", e->wrong);

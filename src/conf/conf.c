@@ -174,6 +174,7 @@ static void complete_and_check(struct conf_reader *r)
     buf_release(&r->forward_settings);
     if (r->status == ST_OK)
         conf_check(r);
+    conf_check_retention(r);
 }
 
 static void read_file(struct conf_reader *r, const char *path)
@@ -309,6 +310,8 @@ enum status conf_load(const char *path, const struct conf_lookup *lookup, struct
         read_file(&r, path);
     else
         read_environment(&r);
+    if (r.status == ST_CONF)
+        conf->errors[JOB_RECEIVE] = conf_keep(conf, error);
     set_site_name(conf, path);
     if (conf->log == NULL && conf_absolute_path("~/hookonce.log", log) && access(log, W_OK) == 0)
         conf->log = conf_keep(conf, log);

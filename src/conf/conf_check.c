@@ -493,15 +493,25 @@ static const char *certificate_host(const struct conf_endpoint *e)
     return e->api;
 }
 
+/* Only a provider that sends nothing but an id needs its API for receiving. */
+static void read_api_key(struct conf_reader *r, struct conf_endpoint *e)
+{
+    r->target.job = conf_needs_api_key(e) ? JOB_RECEIVE : JOB_RECONCILE;
+    read_value(r, "api_key", &e->written_key, " \t\r\n", &e->api_key);
+    if (!conf_reader_ok(r))
+        e->api_key = NULL;
+    r->target.job = JOB_RECEIVE;
+    if (conf_needs_api_key(e))
+        e->policy.api_key = e->api_key;
+}
+
 static void read_secrets(struct conf_reader *r, struct conf_endpoint *e)
 {
     if (r->lookup->need == CONF_ALL_SECRETS ||
         (r->lookup->need == CONF_SINKS_SECRETS && e->forwards.count > 0))
         conf_read_secrets(r, "endpoint", e->name, &e->written, &e->policy);
-    if (r->lookup->need == CONF_ALL_SECRETS)
-        read_value(r, "api_key", &e->written_key, " \t\r\n", &e->api_key);
-    if (r->lookup->need == CONF_ALL_SECRETS && conf_needs_api_key(e))
-        e->policy.api_key = e->api_key;
+    if (r->lookup->need == CONF_ALL_SECRETS && conf_reader_ok(r))
+        read_api_key(r, e);
 }
 
 static void check_endpoint(struct conf_reader *r, struct conf_endpoint *e)
@@ -549,6 +559,23 @@ static bool exposes_endpoint_secret(const struct conf *conf, const struct stat *
     return false;
 }
 
+static void note_sandbox(struct conf_reader *r)
+{
+    const struct conf *conf = r->target.conf;
+
+    if (!conf->confine)
+        conf_note(r, conf->lines[conf_key_find(CONF_GLOBAL, "confine")],
+                  "the responder runs without its sandbox, because this line turns it off");
+    else if (conf->drain_ms > 0 && conf_has_sink(conf, SINK_EXEC))
+        conf_note(
+            r, conf->lines[conf_key_find(CONF_GLOBAL, "drain")],
+            "the responder runs without its sandbox, because drain makes it run a command. To keep the sandbox, set drain = off, and send from cron or hookonce dispatch");
+    else if (conf_responder_runs_programs(conf))
+        conf_note(
+            r, conf->alerts.lines[conf_key_find(CONF_ALERTS, "via_healthz")],
+            "the responder runs without its sandbox, because via_healthz makes it run sendmail or a command. To keep the sandbox, send alerts from cron, or by smtp or webhook");
+}
+
 void conf_check(struct conf_reader *r)
 {
     struct conf *conf = r->target.conf;
@@ -560,7 +587,9 @@ void conf_check(struct conf_reader *r)
     if (conf->count == 0)
         conf_error(r, 0,
                    "no endpoint: add a section [endpoint NAME] with path, provider and secret");
-    conf_check_retention(r);
+    if (conf->errors[JOB_RETRY] != NULL)
+        conf->handler_attempts = CONF_ATTEMPTS_MAX;
+    note_sandbox(r);
     if (r->file != NULL && fstat(fileno(r->file), &st) == 0 && (st.st_mode & S_IROTH) != 0 &&
         (conf->holds_secret || exposes_endpoint_secret(conf, &st)))
         conf_error(

@@ -231,8 +231,10 @@ static void inherit_settings(struct conf_reader *r, const struct conf_endpoint *
         key = conf_key_at((size_t)setting.key);
         target.line = sink->lines[setting.key] = setting.line;
         wrong = conf_set(key, &target, setting.value);
+        r->target.job = key->job;
         if (wrong != NULL)
             conf_error(r, setting.line, "%s %s", conf_key_name_in(key, CONF_ENDPOINT), wrong);
+        r->target.job = JOB_RECEIVE;
     }
 }
 
@@ -242,6 +244,8 @@ static void reject_unused_settings(struct conf_reader *r, const struct conf_endp
 {
     const struct conf_key *key;
 
+    if (r->target.conf->errors[JOB_NONE] == NULL)
+        r->target.conf->errors[JOB_NONE] = e->send_error;
     for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
         if (key->section != CONF_SINK || e->lines[n] == 0 || strcmp(key->name, "concurrency") == 0)
             continue;
@@ -257,8 +261,8 @@ static void reject_unused_settings(struct conf_reader *r, const struct conf_endp
 }
 
 /* Links an endpoint to its n-th sink. A sink with a parse error makes the endpoint unusable,
- * because it is then unknown which events to forward. An error that is found later, such as an
- * unreadable secret, only delays the forwards. */
+ * because it is then unknown which events to forward. An error in a key of JOB_SEND, or one that is
+ * found later, such as an unreadable secret, only delays the forwards. */
 static void link_sink(struct conf_reader *r, struct conf_endpoint *e, int n)
 {
     const struct conf_secret *written = &e->forwards.written[n];
@@ -290,6 +294,10 @@ static void check_sink_keys(struct conf_reader *r, struct conf_sink *sink)
 {
     const struct conf_key *key;
 
+    if (sink->wrong == NULL)
+        sink->wrong = sink->send_error;
+    if (sink->wrong == NULL && sink->forwarded != NULL)
+        sink->wrong = sink->forwarded->send_error;
     if (sink->forwarded == NULL && strcmp(sink->kind, "forward") == 0)
         conf_error(r, sink->line, "[forward %s] is not used: add forward = %s to an endpoint",
                    sink->name, sink->name);

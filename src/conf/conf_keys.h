@@ -4,8 +4,8 @@
  * 3. conf_check.c and conf_check_sink.c validate the sections, apply the defaults
  *    (conf_defaults.c) and resolve the secrets (conf_secret.c).
  *
- * The tables of keys are in conf_keys.c, conf_hmac.c, conf_jwt.c, retry.c, conf_sink.c and
- * conf_alerts.c. */
+ * The tables of keys are in conf_keys.c, conf_hmac.c, conf_jwt.c, retry.c, conf_sink.c,
+ * conf_alerts.c and conf_retention.c. conf_errors.c decides what an error stops. */
 #ifndef HOOKONCE_CONF_KEYS_H
 #define HOOKONCE_CONF_KEYS_H
 
@@ -32,6 +32,7 @@ struct conf_target {
     struct conf_endpoint *endpoint; /* NULL outside of an endpoint's section */
     struct conf_sink *sink;         /* NULL outside of a sink's section */
     struct conf_alerts *alerts;     /* NULL outside of [alerts] */
+    enum conf_job job;              /* that needs the key which is being read */
     int line;
 };
 
@@ -41,7 +42,8 @@ enum conf_type {
     CONF_SWITCH,    /* on or off: a bool */
     CONF_TIME,      /* 200ms, 5s: an int, of milliseconds; "off" is 0, if min is 0 */
     CONF_SECONDS,   /* 300, 5m: an int, of seconds */
-    CONF_RETENTION, /* 90d: an int, of seconds; "forever" is KEEP_FOREVER, if min is that */
+    CONF_RETENTION, /* 90d: an int64_t, of seconds; "forever" is KEEP_FOREVER */
+    CONF_NUMBER,    /* 10: an int; 0 if the key is not set */
     CONF_SIZE,      /* 1024, 1K, 1M: a size_t, of bytes */
     CONF_WORD,      /* one of the row's words: an enum or an int */
     CONF_TEXT,      /* any string that the row's check accepts: a const char * */
@@ -74,6 +76,7 @@ struct conf_key {
     bool own_section;          /* of a sink: an endpoint's section cannot set it for its forwards */
     bool raw;                  /* quotes around the value are part of it */
     bool hashes;               /* " #" is part of the value and does not start a comment */
+    enum conf_job job;         /* that needs it */
     enum conf_scope of;        /* for a key of an endpoint */
     const struct conf_word *words;
     /* CONF_TEXT: returns NULL, or what is wrong with a value. */
@@ -107,7 +110,7 @@ struct conf_reader {
     struct buf forward_settings; /* an array of struct conf_forward_setting */
 };
 
-/* Records an error in the current section, or as fatal if there is no current section. Only the
+/* Records an error in the current job or section, or as fatal if there is neither. Only the
  * first error of each counts. line 0: the message names no line. */
 void conf_error(struct conf_reader *r, int line, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Records a warning for hookonce config and doctor: the line is valid, but may not mean what its
@@ -248,6 +251,9 @@ const char *conf_keep(struct conf *conf, const char *text) MUST_CHECK;
 /* Sets *to to a copy of a key's value. Returns NULL, or what is wrong. */
 const char *conf_set_text(struct conf_target *target, const char **to, const char *value);
 
+/* conf_time with another maximum, and conf_time_text with another name for minutes. */
+bool conf_time_up_to(const char *text, int64_t max_ms, int64_t *ms) MUST_CHECK;
+void conf_time_text_with(int64_t seconds, const char *minute, struct buf *out);
 /* Parses an integer from low to high. With units, a suffix K, M or G multiplies it by a power of
  * 1024. */
 bool conf_number(const char *text, long low, long high, bool units, long *out) MUST_CHECK;
@@ -276,9 +282,12 @@ extern const struct conf_key conf_alert_keys[];
 extern const size_t conf_alert_count;
 extern const struct conf_key conf_retention_keys[KEEP_KINDS];
 
-/* Parses the value of one of conf_retention_keys. */
-bool conf_parse_retention(const struct conf_key *key, const char *value, int *seconds);
-/* Checks these keys against each other. */
+/* Parses the value of one of conf_retention_keys. Returns NULL, or what is wrong. */
+const char *conf_set_retention(const struct conf_key *key, struct conf_target *target,
+                               const char *value, int64_t *seconds);
+/* Stops purge if a line that was not understood may be meant as one of these keys. */
+void conf_suspect_retention(struct conf_reader *r, const char *line);
+/* Completes these keys and checks them against each other, also after a fatal error. */
 void conf_check_retention(struct conf_reader *r);
 
 /* Returns the n-th key of all tables; NULL after the last. */

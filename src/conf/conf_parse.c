@@ -253,16 +253,21 @@ static const char *proper_place(enum conf_section section, const char *name)
     return NULL;
 }
 
+/* A global key in a section is a known key, so it stops only the job that needs it. */
 static void reject_unknown_key(struct conf_reader *r, const char *name, int line)
 {
     const char *place = proper_place(r->where, name);
-    char known[1024], hint[80] = "";
+    const int global = conf_key_find(CONF_GLOBAL, name);
+    char known[1024];
 
+    if (global >= 0)
+        r->target.job = conf_key_at((size_t)global)->job;
     if (place != NULL)
-        snprintf(hint, sizeof(hint), "it belongs %s; ", place);
-    conf_error(r, line, "unknown key%s%s%s: %svalid keys in this section: %s",
-               looks_like_key(name) ? " \"" : "", looks_like_key(name) ? name : "",
-               looks_like_key(name) ? "\"" : "", hint, known_keys(r->where, known, sizeof(known)));
+        conf_error(r, line, "misplaced key \"%s\": it belongs %s", name, place);
+    else
+        conf_error(r, line, "unknown key%s%s%s: valid keys in this section: %s",
+                   looks_like_key(name) ? " \"" : "", looks_like_key(name) ? name : "",
+                   looks_like_key(name) ? "\"" : "", known_keys(r->where, known, sizeof(known)));
 }
 
 /* Returns whether a line in an endpoint's section is a setting of its forwards. The endpoint's own
@@ -314,7 +319,8 @@ static void keep_forward_setting(struct conf_reader *r, int key, const char *spe
     r->target.conf->starved |= r->forward_settings.starved;
 }
 
-static void read_key(struct conf_reader *r, char *line)
+/* Returns whether the line has one of the section's keys. */
+static bool read_key(struct conf_reader *r, char *line)
 {
     char *value = line + strcspn(line, "=:");
     const struct conf_key *key;
@@ -324,7 +330,7 @@ static void read_key(struct conf_reader *r, char *line)
     if (*value == '\0') {
         conf_error(r, r->target.line,
                    "syntax error: expected key = value, a comment or a [section] header");
-        return;
+        return false;
     }
     *value++ = '\0';
     line = trim_blanks(line);
@@ -332,20 +338,22 @@ static void read_key(struct conf_reader *r, char *line)
     n = conf_key_find(of_forwards ? CONF_SINK : r->where, line);
     if (n < 0) {
         reject_unknown_key(r, line, r->target.line);
-        return;
+        return false;
     }
     key = conf_key_at((size_t)n);
+    r->target.job = key->job;
     at = &conf_lines_of(&r->target)[n];
     if (*at > 0 && !key->repeats) {
         conf_error(r, r->target.line, "duplicate key \"%s\", already set on line %d: remove one",
                    conf_key_spelling(key, line), *at);
-        return;
+        return true;
     }
     *at = r->target.line;
     if (of_forwards)
         keep_forward_setting(r, n, conf_key_spelling(key, line), extract_value(r, key, value));
     else
         set_key(r, key, conf_key_spelling(key, line), extract_value(r, key, value));
+    return true;
 }
 
 /* After a fatal error, the global keys and [alerts] are still parsed, because the log and the
@@ -374,11 +382,9 @@ void conf_read_lines(struct conf_reader *r, struct buf *text)
         line = trim_blanks(line);
         if (line[0] == '[')
             open_section(r, line);
-        else if (strchr("#;", line[0]) == NULL && reads_keys(r))
-            read_key(r, line);
-        if (strncasecmp(line, "keep", strlen("keep")) == 0 &&
-            (r->where != CONF_GLOBAL || r->status != ST_OK))
-            r->target.conf->bad_keep_line = r->target.line;
+        else if (strchr("#;", line[0]) == NULL && !(reads_keys(r) && read_key(r, line)))
+            conf_suspect_retention(r, line);
+        r->target.job = JOB_RECEIVE;
     }
     r->target.endpoint = NULL;
     r->target.sink = NULL;

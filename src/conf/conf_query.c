@@ -258,20 +258,52 @@ const char *conf_new_error(const struct conf *old, const struct conf *next, int 
             count_failing(next, s->name, true, uses) > count_failing(old, s->name, true, uses))
             return s->wrong;
     }
+    for (enum conf_job job = 0; job < CONF_JOBS; job++) {
+        if (job != JOB_PURGE && old->errors[job] == NULL && next->errors[job] != NULL)
+            return next->errors[job];
+    }
     return old->alerts.wrong == NULL ? next->alerts.wrong : NULL;
 }
 
-const char *conf_section_error(const struct conf *conf, int n)
+const char *conf_error_at(const struct conf *conf, int n)
 {
     for (int i = 0; i < conf->count; i++) {
         if (conf->endpoints[i].wrong != NULL && n-- == 0)
             return conf->endpoints[i].wrong;
+        if (conf->endpoints[i].api_error != NULL && n-- == 0)
+            return conf->endpoints[i].api_error;
     }
     for (int i = 0; i < conf->sink_count; i++) {
         if (conf->sinks[i].wrong != NULL && n-- == 0)
             return conf->sinks[i].wrong;
     }
-    return n == 0 ? conf->alerts.wrong : NULL;
+    if (conf->alerts.wrong != NULL && n-- == 0)
+        return conf->alerts.wrong;
+    for (enum conf_job job = 0; conf->errors[JOB_RECEIVE] == NULL && job < CONF_JOBS; job++) {
+        if (conf->errors[job] != NULL && n-- == 0)
+            return conf->errors[job];
+    }
+    return NULL;
+}
+
+bool conf_can_receive(const struct conf *conf)
+{
+    for (int i = 0; i < conf->count; i++) {
+        if (conf->endpoints[i].wrong != NULL)
+            return false;
+    }
+    return true;
+}
+
+bool conf_has_all_sections(const struct conf *conf)
+{
+    return conf != NULL && conf_can_receive(conf) && conf_sink_error(conf) == NULL;
+}
+
+bool conf_responder_runs_programs(const struct conf *conf)
+{
+    return (conf->drain_ms > 0 && conf_has_sink(conf, SINK_EXEC)) ||
+           (conf->alerts.via_healthz && conf_alerts_run_programs(&conf->alerts));
 }
 
 bool conf_same_session(const struct conf *a, const struct conf *b)

@@ -75,7 +75,7 @@ const char *conf_read_file(const char *path, enum conf_holds holds, struct buf *
 /* Call this before the error about a value that another user or process may be able to read. */
 static void note_inaccessible(struct conf_reader *r)
 {
-    if (conf_reader_ok(r) && r->target.endpoint != NULL)
+    if (conf_reader_ok(r) && r->target.endpoint != NULL && r->target.job == JOB_RECEIVE)
         r->target.endpoint->inaccessible = true;
     else if (conf_reader_ok(r) && r->target.sink != NULL)
         r->target.sink->inaccessible = true;

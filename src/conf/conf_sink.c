@@ -183,22 +183,6 @@ static void show_concurrency(const struct conf_target *t, struct buf *out)
     buf_format(out, "%d", t->sink->concurrency);
 }
 
-static const char *set_max_attempts(struct conf_target *t, const char *value)
-{
-    long number;
-
-    if (!conf_number(value, 1, CONF_ATTEMPTS_MAX, false, &number))
-        return "must be a number from 1 to 1000";
-    t->sink->max_attempts = (int)number;
-    return NULL;
-}
-
-static void show_max_attempts(const struct conf_target *t, struct buf *out)
-{
-    if (t->sink->max_attempts > 0)
-        buf_format(out, "%d", t->sink->max_attempts);
-}
-
 /* Returns the period of a rate in milliseconds, given the text after its number; 0: invalid. */
 static int rate_period(const char *text)
 {
@@ -341,24 +325,26 @@ const struct conf_key conf_sink_keys[] = {
     {CONF_SINK, "url", .set = set_url, .show = show_url, .own_section = true,
      .help = "http: target URL, env:NAME or file:PATH"},
     {CONF_SINK, "secret", CONF_SECRETS, IN_SINK(written), .repeats = true, .hashes = true,
-     .alias = "forward_secret", .help = "http: Standard Webhooks signing key"},
+     .alias = "forward_secret", .job = JOB_SEND, .help = "http: Standard Webhooks signing key"},
     {CONF_SINK, "header", .repeats = true, .hashes = true, .set = add_header, .show = show_headers,
-     .help = "http: custom request header, as NAME: VALUE"},
+     .job = JOB_SEND, .help = "http: custom request header, as NAME: VALUE"},
     {CONF_SINK, "success_codes", CONF_TEXT, IN_SINK(success_codes), .check = check_codes,
-     .help = "http: status codes that mean delivered (2xx)"},
-    {CONF_SINK, "ca_file", CONF_TEXT, IN_SINK(written_ca_file),
+     .job = JOB_SEND, .help = "http: status codes that mean delivered (2xx)"},
+    {CONF_SINK, "ca_file", CONF_TEXT, IN_SINK(written_ca_file), .job = JOB_SEND,
      .help = "http: file with the CAs to trust instead of the system's"},
     {CONF_SINK, "command", CONF_TEXT, IN_SINK(command), .raw = true, .hashes = true,
      .own_section = true, .check = check_command, .help = "exec: run by /bin/sh"},
     {CONF_SINK, "timeout", CONF_TIME, IN_SINK(timeout_ms), "15s", 100, 3600000,
-     .wrong = "must be a duration from 100ms to 1h", .help = "time limit for one attempt"},
-    {CONF_SINK, "concurrency", .set = set_concurrency, .show = show_concurrency,
+     .wrong = "must be a duration from 100ms to 1h", .job = JOB_SEND,
+     .help = "time limit for one attempt"},
+    {CONF_SINK, "concurrency", .set = set_concurrency, .show = show_concurrency, .job = JOB_SEND,
      .help = "attempts in flight per process (16; exec: 1)"},
-    {CONF_SINK, "max_attempts", .set = set_max_attempts, .show = show_max_attempts,
-     .help = "attempts before dead-lettering, from 1 to 1000 (100, or dispatch --max-attempts)"},
-    {CONF_SINK, "rate", .set = set_rate, .show = show_rate,
+    {CONF_SINK, "max_attempts", CONF_NUMBER, IN_SINK(max_attempts), NULL, 1, CONF_ATTEMPTS_MAX,
+     .wrong = "must be a number from 1 to 1000", .job = JOB_SEND,
+     .help = "attempts before dead-lettering (100, or dispatch --max-attempts)"},
+    {CONF_SINK, "rate", .set = set_rate, .show = show_rate, .job = JOB_SEND,
      .help = "limit on attempts across all dispatchers, such as 10/s or 600/min"},
-    {CONF_SINK, "idempotency_window", .set = set_window, .show = show_window,
+    {CONF_SINK, "idempotency_window", .set = set_window, .show = show_window, .job = JOB_SEND,
      .help = "how long the receiver remembers a message's id"},
     {CONF_SINK, "event_type", .repeats = true, .set = set_event_type, .show = show_event_type,
      .help = "send only these event types"},
@@ -528,6 +514,7 @@ const struct conf_key conf_forward_keys[] = {
     {CONF_SINK, "sign_url", CONF_WORD, IN_SINK(sign_url), .of_forward = true, .words = signed_urls,
      .wrong =
          "must be endpoint (the URL that the provider calls) or forward (the URL that the route sees)",
+     .job = JOB_SEND,
      .help = "whose URL is signed, for providers that sign it: endpoint or forward"},
     {CONF_SINK, "latest", CONF_SWITCH, IN_SINK(latest), "off", .of_forward = true,
      .wrong = "must be on or off", .help = "a newer event supersedes unsent forwards"},
@@ -535,6 +522,7 @@ const struct conf_key conf_forward_keys[] = {
      .wrong = "must be off, or a time from 1ms to 21d",
      .help = "how long a new forward waits for its first attempt"},
     {CONF_SINK, "once", CONF_SWITCH, IN_SINK(once), "off", .of_forward = true,
-     .wrong = "must be on or off", .help = "the application must confirm each forward"},
+     .wrong = "must be on or off", .job = JOB_SEND,
+     .help = "the application must confirm each forward"},
 };
 const size_t conf_forward_count = ARRAY_LEN(conf_forward_keys);

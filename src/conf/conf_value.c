@@ -1,11 +1,10 @@
 /* Parses and prints the value of a key according to its type: durations, sizes, switches, words,
- * strings and secrets. Also records the errors and warnings of a configuration. */
+ * strings and secrets. */
 #include "common/audience.h"
 #include "conf_keys.h"
 #include "conf_paths.h"
 
 #include <ctype.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -20,55 +19,6 @@ const char *conf_keep(struct conf *conf, const char *text)
     if (kept == NULL)
         conf->starved = true;
     return kept;
-}
-
-/* Returns where the current section stores its error; NULL outside of any section. */
-static const char **section_error(const struct conf_target *t)
-{
-    if (t->alerts != NULL)
-        return &t->alerts->wrong;
-    return t->endpoint != NULL ? &t->endpoint->wrong : t->sink != NULL ? &t->sink->wrong : NULL;
-}
-
-bool conf_reader_ok(const struct conf_reader *r)
-{
-    const char *const *wrong = section_error(&r->target);
-
-    return r->status == ST_OK && (wrong == NULL || *wrong == NULL);
-}
-
-void conf_error(struct conf_reader *r, int line, const char *format, ...)
-{
-    const char **wrong = section_error(&r->target);
-    char where[32] = "", own[CONF_ERROR_MAX] = "", *error = wrong == NULL ? r->error : own;
-    va_list args;
-    int len;
-
-    if (!conf_reader_ok(r))
-        return;
-    if (line > 0 && r->file != NULL)
-        snprintf(where, sizeof(where), ":%d", line);
-    len = snprintf(error, CONF_ERROR_MAX, "%s%s: ", r->target.conf->source, where);
-    va_start(args, format);
-    if (len >= 0 && len < CONF_ERROR_MAX)
-        vsnprintf(error + len, (size_t)(CONF_ERROR_MAX - len), format, args);
-    va_end(args);
-    if (wrong == NULL)
-        r->status = ST_CONF;
-    else if ((*wrong = conf_keep(r->target.conf, own)) == NULL)
-        r->status = ST_NOMEM;
-}
-
-void conf_note(struct conf_reader *r, int line, const char *what)
-{
-    struct conf *conf = r->target.conf;
-    struct buf notes;
-
-    buf_init(&notes, 1 << 16);
-    buf_format(&notes, "%s# line %d: %s\n", conf->notes == NULL ? "" : conf->notes, line, what);
-    if (!buf_failed(&notes))
-        conf->notes = conf_keep(conf, notes.data);
-    buf_release(&notes);
 }
 
 bool conf_plain_name(const char *name, size_t max_len)
@@ -101,7 +51,10 @@ static long unit_ms(const char *unit, size_t len)
                  {"day", DAY_MS},
                  {"w", 7 * DAY_MS},
                  {"week", 7 * DAY_MS},
+                 {"mo", 30 * DAY_MS},
                  {"month", 30 * DAY_MS},
+                 {"y", 365 * DAY_MS},
+                 {"yr", 365 * DAY_MS},
                  {"year", 365 * DAY_MS}};
 
     if (len == 1 && unit[0] == 'M')
@@ -118,9 +71,9 @@ static long unit_ms(const char *unit, size_t len)
     return 0;
 }
 
-bool conf_time(const char *text, long *ms)
+bool conf_time_up_to(const char *text, int64_t max_ms, int64_t *ms)
 {
-    long sum = 0;
+    int64_t sum = 0;
 
     if (text[0] == '\0' || strlen(text) > 60)
         return false;
@@ -134,13 +87,18 @@ bool conf_time(const char *text, long *ms)
         text = end + strspn(end, " ");
         len = strcspn(text, " 0123456789");
         unit = unit_ms(text, len);
-        if (unit == 0 || value > (LONGEST_MS - sum) / unit)
+        if (unit == 0 || value > (max_ms - sum) / unit)
             return false;
         sum += value * unit;
         text += len + strspn(text + len, " ");
     }
     *ms = sum;
     return true;
+}
+
+bool conf_time(const char *text, long *ms)
+{
+    return conf_time_up_to(text, LONGEST_MS, ms);
 }
 
 /* Returns the bytes in a unit (K, KB or KiB, likewise M and G); 1 for "", 0 for an unknown unit. */
@@ -176,10 +134,14 @@ bool conf_number(const char *text, long low, long high, bool units, long *out)
 /* Parses on, true or yes, and off, false or no. */
 static bool parse_switch(const char *text, bool *out)
 {
-    *out = strcasecmp(text, "on") == 0 || strcasecmp(text, "true") == 0 ||
-           strcasecmp(text, "yes") == 0;
-    return *out || strcasecmp(text, "off") == 0 || strcasecmp(text, "false") == 0 ||
-           strcasecmp(text, "no") == 0;
+    bool on = strcasecmp(text, "on") == 0 || strcasecmp(text, "true") == 0 ||
+              strcasecmp(text, "yes") == 0;
+
+    if (!on && strcasecmp(text, "off") != 0 && strcasecmp(text, "false") != 0 &&
+        strcasecmp(text, "no") != 0)
+        return false;
+    *out = on;
+    return true;
 }
 
 size_t conf_quote_len(const char *text)
@@ -299,17 +261,14 @@ static bool parse_seconds(const struct conf_key *key, const char *value, int *ou
     return true;
 }
 
-bool conf_parse_retention(const struct conf_key *key, const char *value, int *seconds)
+static bool parse_number(const struct conf_key *key, const char *value, int *out)
 {
-    long ms;
+    long number;
 
-    if (strcasecmp(value, "forever") == 0)
-        *seconds = KEEP_FOREVER;
-    else if (conf_time(value, &ms) && ms >= 1000)
-        *seconds = (int)(ms / 1000);
-    else
+    if (!conf_number(value, key->min, key->max, false, &number))
         return false;
-    return *seconds >= key->min;
+    *out = (int)number;
+    return true;
 }
 
 static bool parse_size(const struct conf_key *key, const char *value, size_t *out)
@@ -337,7 +296,9 @@ const char *conf_set(const struct conf_key *key, struct conf_target *t, const ch
     case CONF_SECONDS:
         return parse_seconds(key, value, at) ? NULL : key->wrong;
     case CONF_RETENTION:
-        return conf_parse_retention(key, value, at) ? NULL : key->wrong;
+        return conf_set_retention(key, t, value, at);
+    case CONF_NUMBER:
+        return parse_number(key, value, at) ? NULL : key->wrong;
     case CONF_SIZE:
         return parse_size(key, value, at) ? NULL : key->wrong;
     case CONF_WORD:
@@ -372,28 +333,25 @@ static void show_text(const struct conf_key *key, const char *text, struct buf *
     buf_format(out, "%s%s%s", mark, text, mark);
 }
 
-void conf_time_text(int seconds, struct buf *out)
+void conf_time_text_with(int64_t seconds, const char *minute, struct buf *out)
 {
-    static const struct {
-        char name;
+    const struct {
+        const char *name;
         int seconds;
-    } units[] = {{'d', 86400}, {'h', 3600}, {'m', 60}, {'s', 1}};
+    } units[] = {{"d", 86400}, {"h", 3600}, {minute, 60}, {"s", 1}};
 
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-        int count = seconds / units[i].seconds;
+        int count = (int)(seconds / units[i].seconds);
 
         seconds %= units[i].seconds;
         if (count > 0)
-            buf_format(out, "%d%c%s", count, units[i].name, seconds > 0 ? " " : "");
+            buf_format(out, "%d%s%s", count, units[i].name, seconds > 0 ? " " : "");
     }
 }
 
-static void show_retention(int seconds, struct buf *out)
+void conf_time_text(int seconds, struct buf *out)
 {
-    if (seconds == KEEP_FOREVER)
-        buf_text(out, "forever");
-    else
-        conf_time_text(seconds, out);
+    conf_time_text_with(seconds, "m", out);
 }
 
 void conf_show(const struct conf_key *key, const struct conf_target *t, struct buf *out)
@@ -411,11 +369,12 @@ void conf_show(const struct conf_key *key, const struct conf_target *t, struct b
             buf_format(out, "%dms", *(const int *)at);
         break;
     case CONF_SECONDS:
+    case CONF_NUMBER:
         if (*(const int *)at > 0)
             buf_format(out, "%d", *(const int *)at);
         break;
     case CONF_RETENTION:
-        show_retention(*(const int *)at, out);
+        conf_retention_text(*(const int64_t *)at, out);
         break;
     case CONF_SIZE:
         buf_format(out, "%zu", *(const size_t *)at);

@@ -2,7 +2,6 @@
 
 #include "admin/alerts.h"
 #include "common/clock.h"
-#include "common/confine.h"
 #include "common/digest.h"
 #include "common/log.h"
 #include "common/stop.h"
@@ -21,20 +20,21 @@ enum { PATIENCE_MS = 250 };
 enum { AWAIT_MS = 250 };
 
 /* Batches are small, so that a process that the host kills loses few attempts. */
-static const struct claim_policy receipts = {
-    .max_attempts = 10,
-    .lease_seconds = 120,
-    .batch = 4,
-    .limits = {.statement_ms = 4000, .lock_ms = 1000},
-};
+static struct claim_policy receipt_policy(const struct conf *conf)
+{
+    struct claim_policy policy = claim_policy_default;
+
+    policy.batch = 4;
+    policy.limits = (struct db_limits){.statement_ms = 4000, .lock_ms = 1000};
+    claim_policy_configure(&policy, (struct retry_keys){conf, .loaded = true});
+    return policy;
+}
 
 /* Returns whether the drain also sends messages. It does not if no sink is usable, or if one
- * is of type stdout (this process has no standard output), or runs a command that this
- * process may not run. */
+ * is of type stdout, because this process has no standard output. */
 static bool sends_messages(const struct site *site)
 {
-    return conf_can_dispatch(site->conf) && !conf_has_sink(site->conf, SINK_STDOUT) &&
-           !(conf_has_sink(site->conf, SINK_EXEC) && is_confined());
+    return conf_can_dispatch(site->conf) && !conf_has_sink(site->conf, SINK_STDOUT);
 }
 
 /* Returns the pool that keeps its connections from one drain to the next; NULL without memory. */
@@ -96,11 +96,10 @@ uint64_t drain_key(const struct site *site)
 static enum status drain_once(struct site *site, int64_t until, int64_t *next_due)
 {
     const bool sends = sends_messages(site);
-    struct claim_policy policy = receipts;
+    const struct claim_policy policy = receipt_policy(site->conf);
     struct worker worker;
     enum status status;
 
-    policy.keys = (struct retry_keys){site->conf, .loaded = true};
     status = drain_queue(worker_queue(&worker, &policy, site->db),
                          sends ? clock_half(until) : until, NULL);
     return status == ST_OK && sends ? send_messages(site, until, next_due) : status;

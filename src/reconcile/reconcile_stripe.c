@@ -499,7 +499,7 @@ static enum status fetch_objects(struct reconcile *r)
     for (int i = 0; status == ST_OK && i < db_rows_count(rows) && !stop_requested(); i++)
         status = fetch_object(r, rows, i);
     if (status == ST_OK && db_rows_count(rows) > 0) {
-        policy.keys = (struct retry_keys){r->conf, .loaded = true};
+        claim_policy_configure(&policy, (struct retry_keys){r->conf, .loaded = true});
         queue = worker_queue(&worker, &policy, r->db);
         status = queue_run(&queue);
         if (status != ST_OK)

@@ -79,14 +79,6 @@ void site_close(struct site *site)
     site->wary_until = 0;
 }
 
-/* Returns whether the work after a response may run a program. A program such as sendmail may need
- * privileges that the sandbox removes. */
-static bool runs_programs(const struct conf *conf)
-{
-    return (conf->drain_ms > 0 && conf_has_sink(conf, SINK_EXEC)) ||
-           (conf->alerts.via_healthz && conf_alerts_run_programs(&conf->alerts));
-}
-
 /* Opens the log that the configuration names. If it names none, successes are not logged behind
  * Apache and nginx (site->quiet). */
 static void open_log(const struct site *site, const struct conf *conf)
@@ -117,15 +109,16 @@ static void update_sandbox(const struct sites *sites, const struct conf *conf)
     for (int i = 0; i < sites->count; i++) {
         const struct conf *other = sites->entries[i].slot->site.conf;
 
-        needed |= other != NULL && runs_programs(other);
+        needed |= other != NULL && conf_responder_runs_programs(other);
     }
     if (sites->confines && conf->confine && !needed)
         confine();
-    if (runs_programs(conf) && is_confined())
-        log_say("%s: messages are not dispatched after responses, because this process is "
-                "sandboxed and cannot run commands: restart the responder, and set "
-                "sandbox = off in other configurations that share its processes",
-                conf->source);
+    if (conf_responder_runs_programs(conf) && is_confined())
+        log_say(
+            "%s: commands are left to cron or a dispatcher, because this process is "
+            "sandboxed and cannot run them: to remove the sandbox, restart the responder, and set "
+            "sandbox = off in other configurations that share its processes",
+            conf->source);
 }
 
 /* Puts a configuration into effect. If it needs a new session, that is db, or an unconnected one if
@@ -147,9 +140,10 @@ static enum status use_conf(struct sites *sites, struct site *site, struct conf 
     site->persistent = sites->persistent;
     site_forget_rejected(site);
     update_sandbox(sites, conf);
-    if (runs_programs(conf) && is_confined())
-        outdated_set(&site->outdated, "responder",
-                     "it is sandboxed, and needs a restart to run commands");
+    if (conf_responder_runs_programs(conf) && is_confined())
+        outdated_set(
+            &site->outdated, "responder",
+            "it is sandboxed, and needs a restart to run commands; it will then have no sandbox");
     if (db != NULL)
         site_reserve_connection(site);
     if (site->db != NULL)
@@ -228,7 +222,7 @@ enum status site_load(struct sites *sites, const struct conf_lookup *lookup, str
         conf_free(conf);
         return status;
     }
-    for (int n = 0; (wrong = conf_section_error(conf, n)) != NULL; n++)
+    for (int n = 0; (wrong = conf_error_at(conf, n)) != NULL; n++)
         log_say("%s", wrong);
     site->error[0] = '\0';
     return use_conf(sites, site, conf, NULL);

@@ -123,8 +123,7 @@ static bool is_removed(const struct health *h, const char *forward)
 {
     const struct conf_sink *sink = conf_sink(h->conf, forward);
 
-    return h->conf != NULL && conf_section_error(h->conf, 0) == NULL &&
-           (sink == NULL || sink->forwarded == NULL);
+    return conf_has_all_sections(h->conf) && (sink == NULL || sink->forwarded == NULL);
 }
 
 static bool is_not_retried(const struct health *h, const char *forward)

@@ -53,14 +53,13 @@ enum status evaluate_hazards(struct health *h, struct db *db)
 static int64_t purge_age(const struct db_rows *purges)
 {
     int64_t longest = 0;
-    long ms;
 
     for (int row = 0; purges != NULL && row < db_rows_count(purges); row++) {
         const char *text = db_value(purges, row, DB_ONLY_COLUMN);
+        int64_t seconds =
+            text != NULL ? conf_retention_seconds(text) : conf_retention(NULL, KEEP_PAYLOADS);
 
-        if (text == NULL || !conf_time(text, &ms))
-            ms = conf_retention(NULL, KEEP_PAYLOADS) * 1000L;
-        longest = ms / 1000 > longest ? ms / 1000 : longest;
+        longest = seconds > longest ? seconds : longest;
     }
     return longest;
 }

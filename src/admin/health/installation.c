@@ -129,10 +129,35 @@ static void evaluate_api(struct health *h, const struct conf_endpoint *endpoint)
         findings_add(&h->findings, &f, "%s", error);
 }
 
+/* Only warnings, because events are still received, applied and sent. */
+static void evaluate_jobs(struct health *h, const struct conf *conf)
+{
+    static const struct {
+        enum conf_job job;
+        const char *subject, *advice;
+    } jobs[] = {
+        {JOB_PURGE, "purge", "correct this line; until then, nothing is purged"},
+        {JOB_RETRY, "worker",
+         "correct this line; until then, a failing handler gets 1000 attempts"},
+        {JOB_NONE, "settings", "correct this line; until then, it is ignored"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(jobs); i++) {
+        const struct finding f = {.code = FINDING_CONFIG_SECTION,
+                                  .severity = SEVERITY_WARNING,
+                                  .subject = jobs[i].subject,
+                                  .advice = jobs[i].advice};
+
+        if (conf->errors[jobs[i].job] != NULL)
+            findings_add(&h->findings, &f, "%s", conf->errors[jobs[i].job]);
+    }
+}
+
 static void evaluate_config(struct health *h, const struct conf *conf)
 {
     char error[CONF_ERROR_MAX];
 
+    evaluate_jobs(h, conf);
     if (conf->unknown != NULL)
         add_critical(h, FINDING_CONFIG_SECTION, "configuration", conf->unknown);
     if (conf->alerts.wrong != NULL)

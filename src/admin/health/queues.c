@@ -50,8 +50,7 @@ static void classify_routed(struct health *h, struct finding *f, const struct db
     f->code = FINDING_MESSAGES_ORPHANED;
     f->severity = severity_of(h->now - f->since, INT64_MIN, h->thresholds.crit_age);
     f->alternative = REMEDY_SINK_SKIP;
-    if (h->conf != NULL && conf_section_error(h->conf, 0) == NULL &&
-        conf_sink(h->conf, f->subject) == NULL) {
+    if (conf_has_all_sections(h->conf) && conf_sink(h->conf, f->subject) == NULL) {
         findings_add(&h->findings, f, "the sink is no longer configured");
     } else if (db_number(rows, row, RULE_DETAIL) > 0) {
         f->count = db_number(rows, row, RULE_DETAIL);

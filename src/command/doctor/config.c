@@ -123,6 +123,8 @@ static void check_endpoint(struct doctor *d, const struct conf *conf, const stru
                       variable);
     else if (!endpoint_has_finding(d, e->name))
         doctor_report(d, DOCTOR_FAILED, e->name, "%s", e->wrong);
+    if (e->api_error != NULL && !endpoint_has_finding(d, e->name))
+        doctor_report(d, DOCTOR_FAILED, e->name, "%s", e->api_error);
     if (paste_error_in_endpoint(e, paste_error))
         doctor_report(d, DOCTOR_NOTE, e->name, "%s", paste_error);
 }

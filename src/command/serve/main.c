@@ -86,7 +86,7 @@ static enum status load_conf(struct serve *s, const char *path)
             CONF_PATH_MAX)
         return cmd_fail(ST_CONF, "%s: use a shorter, absolute path", path);
     status = cmd_conf(s->serving.conf, CONF_ALL_SECRETS, &s->conf);
-    return status == ST_OK && conf_section_error(s->conf, 0) != NULL ? ST_CONF : status;
+    return status == ST_OK && !conf_can_receive(s->conf) ? ST_CONF : status;
 }
 
 static enum status generate_conf(const struct command *c, struct serve *s, struct buf *secret)

@@ -45,7 +45,7 @@ struct queue worker_spool_queue(struct worker_spool *w, const struct job *job, b
     struct queue queue;
 
     *w = (struct worker_spool){.conf = conf, .policy = job->receipts};
-    w->policy.keys.conf = conf;
+    claim_policy_configure(&w->policy, (struct retry_keys){conf, .loaded = false});
     queue = worker_queue(&w->worker, &w->policy, job->db);
     if (!replays || conf == NULL || conf->spool.path == NULL)
         return queue;

@@ -24,8 +24,8 @@ static const struct cmd_option worker_options[] = {
                    CMD_TIME},
     [BATCH] = {"batch", "N", "new events claimed per batch", CMD_NUMBER, "16", 1, CLAIM_BATCH_MAX},
     [LEASE] = {"lease", "TIME", "how long a worker holds a claimed event", CMD_TIME, "2m"},
-    [MAX_ATTEMPTS] = {"max-attempts", "N", "attempts before dead-lettering", CMD_NUMBER, "10", 1,
-                      1000},
+    [MAX_ATTEMPTS] = {"max-attempts", "N", "attempts, unless handler_attempts is set", CMD_NUMBER,
+                      "10", 1, 1000},
     [TIMEOUT] = {"timeout", "TIME", "timeout per event, less than --lease", CMD_TIME, "30s"},
     {0},
 };

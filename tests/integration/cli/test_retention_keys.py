@@ -6,6 +6,8 @@ import subprocess
 import hook
 from forward_case import STRIPE, Forward, event
 
+KEYS = ["keep_" + kind for kind in "payloads receipts dead_letters messages reviews responses".split()]
+
 
 class RetentionKeys(Forward):
     def store(self, *ages):
@@ -105,11 +107,42 @@ class RetentionKeys(Forward):
         self.assertIn("purge_overdue", self.operator("status", "--json", env=hook.environment()).stdout)
 
     def test_bad_values(self):
-        for line, words in (("keep_payloads = 30", "must be a time"), ("keep_payloads = forever", "must be a time"),
+        for line, words in (("keep_payloads = 30", "must be forever, or a time"), ("keep_payloads = 101 years", "must be forever, or a time"),
                             ("keep_reviews = off", "must be forever, or a time"), ("keep_messages = 0d", "must be forever, or a time"),
-                            ("keep_receipts = 29d", "must be a time from 30d"), ("keep_payloads = 401d", "is longer than keep_receipts (400d)")):
+                            ("keep_receipts = 29d", "must be a time from 30d"),
+                            ("keep_payloads = forever\nkeep_receipts = 400d", "is longer than keep_receipts (400d)")):
             self.configure(line + "\n" + STRIPE)
             self.assertIn("%s %s" % (line.split()[0], words), self.refusal("config"))
+
+    def test_bare_m_is_ambiguous(self):
+        self.configure(STRIPE)
+        self.store(500)
+        for key, value in zip(KEYS, ("6m", "6M", "6 m", "1y 6m", "6m 1d", '"6m"')):
+            self.configure("%s = %s\n%s" % (key, value, STRIPE))
+            for options in (), ("--database", self.db.url, "--payload", "1d", "--keys", "30d"):
+                self.assertIn(key + " has the ambiguous unit m: write 6 months or 6 minutes", self.refusal("purge", *options))
+        self.assertEqual(self.left(), {500: True})
+
+    def test_minutes(self):
+        self.configure("keep_reviews = 90 minutes\n" + STRIPE)
+        self.assertIn("keep_reviews = 1h 30min\n", self.cli("config"))
+        self.store(1)
+        self.cli("purge", "--payload", "6m")
+        self.assertEqual(self.left(), {1: False})
+
+    @hook.long
+    def test_forever_months_and_years(self):
+        self.configure(STRIPE)
+        self.store(170, 190, 2500, 2600)
+        for keys, value, left in ((KEYS, "Forever", 4), (KEYS[:1], "forever", 4), (KEYS, "100 years", 4), (KEYS[:1], "7y", 3), (KEYS, "6 months", 1)):
+            self.configure("".join("%s = %s\n" % (key, value) for key in keys) + STRIPE)
+            self.assertIn("0 payloads would be redacted, %d receipts" % (len(self.left()) - left), self.cli("purge", "--dry-run"))
+            self.cli("purge")
+            self.assertEqual(list(self.left().values()), [True] * left, value)
+            self.assertNotIn("purge_overdue", self.cli("status", "--json"))
+
+    def test_both_options_need_no_file(self):
+        self.assertEqual(self.hookonce("purge", "--database", self.db.url, "--payload", "30d", "--keys", "400d", HOOKONCE_CONF=hook.NOWHERE).stderr, "")
 
     def test_option_that_contradicts_a_key(self):
         self.configure("keep_payloads = 90d\nkeep_receipts = 600d\n" + STRIPE)

@@ -114,10 +114,10 @@ static enum status load_all(const char *file, const struct conf_lookup *lookup, 
 {
     enum status status = conf_load(file, lookup, conf, error);
 
-    if (status == ST_OK && conf_section_error(*conf, 0) == NULL)
+    if (status == ST_OK && conf_error_at(*conf, 0) == NULL)
         return ST_OK;
     if (status == ST_OK)
-        snprintf(error, CONF_ERROR_MAX, "%s", conf_section_error(*conf, 0));
+        snprintf(error, CONF_ERROR_MAX, "%s", conf_error_at(*conf, 0));
     conf_free(*conf);
     *conf = NULL;
     return status == ST_OK ? ST_CONF : status;
@@ -288,10 +288,10 @@ Test(conf, mistakes_of_form)
          "path, provider, secret"},
         {"unknown global key", "colour = red\n" GOOD, 1, "unknown key \"colour\"",
          "database, schema"},
-        {"a global key in a section", GOOD "healthz = on\n", 6, "unknown key \"healthz\"",
-         "valid keys in this section"},
-        {"a section's key outside", "path = /a\n" GOOD, 1, "unknown key \"path\"",
-         "valid keys in this section"},
+        {"a global key in a section", GOOD "healthz = on\n", 6, "misplaced key \"healthz\"",
+         "above the first section"},
+        {"a section's key outside", "path = /a\n" GOOD, 1, "misplaced key \"path\"",
+         "in a section [endpoint NAME]"},
         {"unknown section", GOOD "[sinks mail]\ntype = exec\n", 6, "[sinks mail]",
          "[endpoint NAME]"},
         {"a section without a name", GOOD "[endpoint ]\npath = /b\n", 6, "[endpoint ]",
@@ -1085,8 +1085,8 @@ Test(conf, one_mistake_of_many)
         whole = with_dir(text.data);
         put_text("hookonce.conf", whole, 0600);
         cr_assert_eq(conf_load(path, &nothing, &conf, error), ST_OK, "%s%s", text.data, error);
-        cr_expect_not_null(conf_section_error(conf, 0), "%s", text.data);
-        cr_expect_null(conf_section_error(conf, 1), "%s", text.data);
+        cr_expect_not_null(conf_error_at(conf, 0), "%s", text.data);
+        cr_expect_null(conf_error_at(conf, 1), "%s", text.data);
         cr_expect_eq(conf_sink_error(conf) == NULL, cases[i].sinks, "%s", text.data);
         e = conf_route(conf, "/a");
         cr_expect(e == &conf->endpoints[0] && e->wrong == NULL, "%s", text.data);
@@ -1133,7 +1133,7 @@ Test(conf, log)
         {"log = DIR/x # all of it\n" GOOD, "DIR/x", ST_OK},
         {"log = ~/x\n" GOOD, "DIR/x", ST_OK},
         {"colour = red\nlog = DIR/x\n" GOOD, "DIR/x", ST_CONF},
-        {"log = x\n" GOOD, NULL, ST_CONF},
+        {"log = x\n" GOOD, NULL, ST_OK},
         {"log = DIR/x\n" GLOBAL, "DIR/x", ST_CONF},
         {GOOD, NULL, ST_OK},
     };
@@ -1444,7 +1444,7 @@ Test(conf, environment_without_a_secret)
     unsetenv("STRIPE_WEBHOOK_SECRET");
     cr_assert_eq(conf_load("", &lookup, &conf, error), ST_OK, "%s", error);
     cr_expect_str_eq(conf->database, "postgresql:///x");
-    cr_expect_null(conf_section_error(conf, 0));
+    cr_expect_null(conf_error_at(conf, 0));
     conf_free(conf);
 }
 

@@ -52,7 +52,7 @@ Test(tenant, unsafe_sections_are_mistakes)
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct conf *conf = load(cases[i][0]);
-        const char *wrong = conf_section_error(conf, 0);
+        const char *wrong = conf_error_at(conf, 0);
 
         cr_expect(wrong != NULL && strstr(wrong, cases[i][1]) != NULL, "%s: %s", cases[i][0],
                   wrong != NULL ? wrong : "accepted");
@@ -75,7 +75,7 @@ Test(tenant, a_fixed_segment_wins_from_the_left)
              "[endpoint bot]\npath = /w/bot/{secret}\n" PLAIN "secret = x\n"
              "[endpoint own]\npath = /w/own\nprovider = stripe\nsecret = x\n");
 
-    cr_assert_null(conf_section_error(conf, 0), "%s", conf_section_error(conf, 0));
+    cr_assert_null(conf_error_at(conf, 0), "%s", conf_error_at(conf, 0));
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
         cr_expect_str_eq(conf_route(conf, cases[i][0])->name, cases[i][1], "%s", cases[i][0]);
     cr_expect_eq(conf_endpoint(conf, "shops/a"), conf_endpoint(conf, "shops"));
