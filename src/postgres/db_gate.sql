@@ -49,6 +49,6 @@ SELECT current_database(), to_regclass('webhook_handlers')::oid,
        CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_proc ON pronamespace = relnamespace
                           WHERE inbox.oid = 'webhook_inbox'::regclass AND proname = 'hookonce_binding_removed')
                  AND EXISTS (SELECT FROM pg_attribute
-                              WHERE attrelid = to_regclass(CASE $oldest WHEN 45 THEN 'hookonce_sinks' ELSE 'webhook_inbox' END)
-                                AND attname = CASE $oldest WHEN 45 THEN 'defers_jobs' ELSE 'is_parked' END)
+                              WHERE attrelid = to_regclass('hookonce_sinks')
+                                AND attname = CASE $oldest WHEN 45 THEN 'defers_jobs' ELSE 'retries_yield_until' END)
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer

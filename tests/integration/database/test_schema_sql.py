@@ -56,6 +56,10 @@ class SchemaSql(hook.Case):
                 self.assertTrue(self.db.sql(query))
                 self.assertEqual(sorted(loaded.sql(query)), sorted(self.db.sql(query)), "db/schema.sql (-) differs from the migrations (+)")
 
+    def test_first_line_has_the_version(self) -> None:
+        with open(os.path.join(hook.ROOT, "db/schema.sql")) as f:
+            self.assertEqual(f.readline().split()[-1], self.db.one("SELECT max(version) FROM hookonce_versions"))
+
     def test_every_object_and_column_has_a_comment(self):
         self.assertEqual(uncommented(self.text), [])
         self.assertEqual(uncommented("-- Why.\nCREATE TABLE t (\n    id int,\n    -- Why.\n    a int,\n    b int\n);\n\nCREATE VIEW v AS TABLE t;\n"),

@@ -115,6 +115,11 @@ class Schema45(Outdated):
         hook.wait_for(lambda: self.db.count("outbox", "delivered_to = '{mail}'") == 2, 60, "both messages")
 
 
+@hook.slow
+class Schema47(Schema45):
+    version = 47
+
+
 class Schema44(Outdated):
     """The last schema that is too old for a responder. It would accept most statements."""
     version = 44

@@ -1,5 +1,5 @@
-"""Release 1.4.0, whose schema version is 45. Its responders and the current ones run on both schemas, and the receipts that
-it parks or purges have that state for the current programs."""
+"""Releases 1.4.0 and 1.5.0, whose schema versions are 45 and 47. Their responders and the current ones run on each other's schemas.
+The receipts that 1.4.0 parks or purges have that state for the current programs."""
 import collections
 import json
 import os
@@ -24,13 +24,14 @@ def confirm(request):
 
 @hook.slow
 class Release(releases.SideBySide):
-    """On the data of schema version 12, which release 1.4.0 has migrated, with the privileges of its roles.sql."""
+    """On the data of schema version 12, which the release has migrated, with the privileges of its roles.sql."""
     left, release = "v12", "v45"
     has_unreachable_sink = False
+    unordered_keys = ""  # for the forward that has no order
 
     def setUp(self):
         super().setUp()
-        self.assertIn("at version 45,", self.call("migrate").stdout)
+        self.assertIn("at version %s," % self.release[1:], self.call("migrate").stdout)
         self.url = self.grant_as_release()
         self.configure(self.url)
 
@@ -99,7 +100,7 @@ class Release(releases.SideBySide):
         self.addCleanup(app.close)
         conf = pathlib.Path(self.conf)
         conf.write_text(re.sub(r"(?m)^\[endpoint (billing|later)\]$", r"\g<0>\nforward = \1-app", conf.read_text())
-                        + "[sink billing-app]\nurl = {0}/a\nonce = on\n[sink later-app]\nurl = {0}/b\nonce = on\norder = all\n".format(app.url))
+                        + "[sink billing-app]\nurl = {0}/a\nonce = on\n{1}[sink later-app]\nurl = {0}/b\nonce = on\norder = all\n".format(app.url, self.unordered_keys))
         self.r = self.responder_of(self.programs, self.programs)
         self.services = self.start_services(self.programs)
         responses = self.send_meanwhile(self.r, upgrade)
@@ -124,6 +125,21 @@ class Release(releases.SideBySide):
 
     def test_restart_and_then_migrate_under_load(self):
         self.upgrade_under_load(self.restart, self.migrate)
+
+
+@hook.slow
+class Release47(Release):
+    release = "v47"
+    unordered_keys = "concurrency = 1\n"
+
+    def test_migration_reads_and_rewrites_no_table(self) -> None:
+        self.call("worker", "--drain")
+        touched = ("SELECT relname, pg_relation_filenode(relid), seq_scan, idx_scan FROM pg_stat_xact_user_tables"
+                   " WHERE relname <> 'hookonce_versions' ORDER BY 1")
+        before = self.db.sql("BEGIN; " + touched)
+        self.db.sql(pathlib.Path(hook.ROOT, "db/migrations/048_turns.sql").read_text())
+        self.assertEqual(self.db.sql(touched), before)
+        self.db.sql("ROLLBACK")
 
 
 @hook.slow
