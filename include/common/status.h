@@ -47,6 +47,7 @@ enum status {
     ST_JSON_OBJECT, /* JSON, but not an object */
     ST_FORM,        /* a form with too many fields, or malformed multipart */
     ST_EVENT_ID,    /* no usable id */
+    ST_RETURNED,    /* one of hookonce's own forwards has come back */
 
     ST_PROVIDER_API, /* the object that the event names could not be fetched */
 

@@ -69,6 +69,8 @@ static const struct status_row rows[ST_COUNT] = {
     [ST_JSON_OBJECT] = {"not_an_object", "the JSON is not an object", 400, EXIT_FAILED, false},
     [ST_FORM] = {"form_malformed", "the form is malformed or too large", 400, EXIT_FAILED, false},
     [ST_EVENT_ID] = {"no_event_id", "the event has no usable id", 400, EXIT_FAILED, false},
+    [ST_RETURNED] = {"forward_returned", "a forward has returned to hookonce", 400, EXIT_FAILED,
+                     false},
 
     [ST_PROVIDER_API] = {"provider_api_failed",
                          "the provider's API did not return the event's object", 503, EXIT_FAILED,

@@ -59,7 +59,8 @@ static const struct review_kind kinds[] = {
      "An operator paused this destination. Its messages and forwards wait until it is resumed.",
      CHOICES_RESUME},
     {"sink_stopped", "Sending stopped",
-     "The receiver responded with 410 Gone, so nothing more is sent to it. Correct the URL "
+     "The receiver responded with 410 Gone, or a forward loops, so nothing more is sent. "
+     "Correct the URL "
      "or the receiver, then resume.",
      CHOICES_RESUME},
 };

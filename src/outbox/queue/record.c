@@ -291,7 +291,8 @@ enum status sink_queue_hold(struct db *db, const struct attempt *a)
                              gone ? 0 : seconds, &changed);
     if (changed > 0 && gone && a->sink->forwarded != NULL)
         log_say(
-            "forward %s is stopped: the application responded with 410 Gone. Its events wait for "
+            "forward %s is stopped: the application responded with 410 Gone, or the forward loops. "
+            "Its events wait for "
             "hookonce forward resume %s",
             name, name);
     else if (changed > 0 && gone)

@@ -43,6 +43,7 @@ static const struct {
     {ST_JSON_OBJECT, 400, 1, false},
     {ST_FORM, 400, 1, false},
     {ST_EVENT_ID, 400, 1, false},
+    {ST_RETURNED, 400, 1, false},
     {ST_PROVIDER_API, 503, 1, false},
     {ST_DB_DOWN, 503, 4, true},
     {ST_DB_DENIED, 503, 4, false},
