@@ -37,5 +37,8 @@ const struct conf_sink *route_url_sink(const struct conf_endpoint *endpoint, con
  * the first with its path, or else the first. NULL: the endpoint has no HTTP sink. */
 const struct conf_sink *route_url_nearest_sink(const struct conf_endpoint *endpoint,
                                                const char *url) MUST_CHECK;
+/* Returns that sink's success_text; NULL if there is none, or if endpoint is NULL. */
+const char *route_url_success_text(const struct conf_endpoint *endpoint,
+                                   const char *url) MUST_CHECK;
 
 #endif

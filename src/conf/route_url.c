@@ -236,3 +236,10 @@ const struct conf_sink *route_url_nearest_sink(const struct conf_endpoint *endpo
     }
     return by_path != NULL ? by_path : first;
 }
+
+const char *route_url_success_text(const struct conf_endpoint *endpoint, const char *url)
+{
+    const struct conf_sink *sink = endpoint != NULL ? route_url_nearest_sink(endpoint, url) : NULL;
+
+    return sink != NULL ? sink->success_text : NULL;
+}

@@ -3,6 +3,7 @@
 #include "command/send/sample.h"
 #include "common/clock.h"
 #include "conf/route_url.h"
+#include "outbox/sink_response.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -50,6 +51,8 @@ static enum status open_samples(const struct command *c, struct route *route)
     if (status == ST_OK) {
         route->key_secrets = signer_key_secrets(&route->signer, route->url.data);
         route->concurrency = concurrency_of(route->signer.endpoint, route->url.data);
+        route->stored.target.success_text =
+            route_url_success_text(route->signer.endpoint, route->url.data);
         route->ordered = has_order(route->signer.endpoint, route->url.data);
     }
     route->conf = route->signer.conf;
@@ -153,6 +156,7 @@ static enum status read_reply(const struct route *route, const struct request *r
                               struct reply *reply)
 {
     struct web_response *response = web_transfer_response(request->transfer);
+    enum sink_response judged;
     char line[EXCERPT_MAX];
 
     *reply = (struct reply){.code = 0};
@@ -163,14 +167,18 @@ static enum status read_reply(const struct route *route, const struct request *r
     }
     if (trial_key_met_endpoint(response))
         return cmd_fail(ST_REFUSED, "hookonce itself responded: use the application's URL");
+    judged = sink_response_judge(&route->stored.target, response);
+    if (judged == RESPONSE_WRONG_TEXT && says_rolled_back(response->trial))
+        judged = RESPONSE_SUCCESS; /* a library may respond to a trial in place of the route */
     *reply = (struct reply){.code = response->code,
-                            .success = conf_sink_succeeds(&route->stored.target, response->code),
+                            .success = judged == RESPONSE_SUCCESS,
                             .echo = forward_key_echo(request->trial.key, response->applied),
                             .rolled_back = says_rolled_back(response->trial),
                             .sdk = sdk_report_parse(response->library)};
     signed_call_quote(&request->call, response, line);
-    snprintf(reply->text, sizeof(reply->text), "HTTP %d%s%s", reply->code,
-             line[0] != '\0' ? ": " : "", line);
+    snprintf(reply->text, sizeof(reply->text), "HTTP %d%s%s%s", reply->code,
+             judged == RESPONSE_WRONG_TEXT ? ": " SINK_WRONG_TEXT : "", line[0] != '\0' ? ": " : "",
+             line);
     return ST_OK;
 }
 

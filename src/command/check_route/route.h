@@ -45,7 +45,7 @@ struct reply {
     enum forward_echo echo;
     bool rolled_back; /* the library says that it has rolled a trial back */
     struct sdk_report sdk;
-    char text[EXCERPT_MAX + 32]; /* the status and the excerpt */
+    char text[EXCERPT_MAX + 80]; /* the status and the excerpt */
 };
 
 enum status route_open(struct command *c, const struct route_options *options,

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "conf/route_url.h"
 #include "conf/tenant.h"
+#include "outbox/sink_response.h"
 #include "signer.h"
 #include "stored.h"
 
@@ -24,9 +25,13 @@ static enum status call_target(const struct stored *stored, const struct signed_
         return cmd_fail(ST_NOMEM, "out of memory");
     status = web_call(web, &call, &response);
     if (status == ST_OK) {
+        enum sink_response judged = sink_response_judge(&stored->target, &response);
+
         signed_call_quote(request, &response, line);
         printf("%d %s %s\n", response.code, line, stored->id);
-        status = conf_sink_succeeds(&stored->target, response.code) ? ST_OK : ST_REFUSED;
+        status = judged == RESPONSE_SUCCESS ? ST_OK : ST_REFUSED;
+        if (judged == RESPONSE_WRONG_TEXT)
+            status = cmd_fail(ST_REFUSED, SINK_WRONG_TEXT);
         trial_key_report(trial, &response, status == ST_OK);
     } else {
         (void)cmd_fail(status, "could not send %s: %s", stored->id, response.error);

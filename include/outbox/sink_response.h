@@ -1,0 +1,20 @@
+/* sink_response.h: decides whether the response of an HTTP sink is a success. The dispatcher and
+ * the commands that call a route all ask here. Owns nothing. */
+#ifndef HOOKONCE_SINK_RESPONSE_H
+#define HOOKONCE_SINK_RESPONSE_H
+
+#include "conf/conf.h"
+#include "http/web.h"
+
+#define SINK_WRONG_TEXT "the response does not match success_text"
+
+enum sink_response {
+    RESPONSE_SUCCESS,
+    RESPONSE_WRONG_STATUS, /* success_codes does not list it, or there was no response */
+    RESPONSE_WRONG_TEXT    /* the status is a success, but the body does not match success_text */
+};
+
+enum sink_response sink_response_judge(const struct conf_sink *sink,
+                                       const struct web_response *response) MUST_CHECK;
+
+#endif
