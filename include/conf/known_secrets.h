@@ -24,5 +24,9 @@ struct known_secrets_cache {
  * whose secrets are read and added too; NULL: none. cache may be NULL. */
 void known_secrets_add_sink(struct redactor *r, const struct conf_sink *sink, const char *tenant,
                             struct known_secrets_cache *cache);
+/* Adds the credentials that the key "context" keeps in a forward's "Name: value" lines and its
+ * query string. Either text may be NULL. */
+void known_secrets_add_listed(struct redactor *r, const struct conf_sink *sink, const char *headers,
+                              const char *query);
 
 #endif

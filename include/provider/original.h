@@ -1,8 +1,12 @@
 /* original.h: records a request as it arrived, so that resign.h can repeat it. The record is the
- * member "original" of the request context. It holds no secret, and any member may be absent:
+ * member "original" of the request context. It holds none of the endpoint's secrets, and any
+ * member may be absent:
  *   names          the names of the headers to forward, in order; absent in release 1.0.0
  *   headers        their values, unless the context has them or they are renewed
  *   query          the query string as it was sent; partial_query if parameters were removed
+ *   credentials    the values of the headers that are kept only because "context" lists them
+ *   masked         {"headers": {NAME: MASK_TEXT}, "query": {...}}: what to show in place of listed
+ *                  credentials. With it, credentials and the query string must not be shown
  *   withheld       {"header:NAME" or "query:NAME" or "envelope": the reason why it is not stored}
  *   signed_in      {the name of a signature header: its layout (scheme_sign.h), or true}
  *   time           the signature's timestamp, as a sample of its format
@@ -38,5 +42,12 @@ bool original_record(const struct original_source *source, struct buf *out) MUST
 void original_each_withheld(const char *context,
                             void (*visit)(void *to, const char *place, const char *advice),
                             void *to);
+
+/* Explains a reason in the member "withheld". */
+const char *original_reason_text(const char *reason) MUST_CHECK;
+/* Returns whether a selection (may be NULL) keeps a query parameter that was withheld for a reason.
+ */
+bool original_would_keep_parameter(const char *selection, const char *name,
+                                   const char *reason) MUST_CHECK;
 
 #endif

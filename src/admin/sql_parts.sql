@@ -130,11 +130,20 @@ CASE WHEN v.digest IS NULL THEN 'dropped'
  AND l.invoice_id = ANY (CASE WHEN i.purged_digest IS NULL THEN ARRAY[i.payload #>> '{data,object,id}'] ELSE booked_for END))
 
 
+-- name: masked_request
+-- The column request, with masks in place of the credentials that the key "context" lists (provider/original.h).
+CASE WHEN request -> 'original' ? 'masked'
+     THEN request || jsonb_build_object(
+          'headers', (request -> 'headers') || coalesce(request #> '{original,masked,headers}', '{}'),
+          'query', (request -> 'query') || coalesce(request #> '{original,masked,query}', '{}'),
+          'original', (request -> 'original') - '{masked,credentials,query,partial_query}'::text[])
+     ELSE request END
+
 -- name: shown_request
 -- The column request, for output. Its member "original" keeps a provider's JWT if forwards cannot renew it. Such a
 -- token may still be valid, for any body, so it is masked. webhook_call does the same for handlers.
 CASE WHEN request ? 'original'
-     THEN jsonb_set(request, '{original}', regexp_replace((request -> 'original')::text,
+     THEN jsonb_set(:masked_request, '{original}', regexp_replace(((:masked_request) -> 'original')::text,
                     'e(?:yJ|yA|w[ok0])[[:alnum:]_-]{8,}(?:(?:[.]|%2[Ee])[[:alnum:]_-]+){2}', '********', 'g')::jsonb)
      ELSE request END
 

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "conf/tenant.h"
 #include "conf_keys.h"
+#include "provider/request_context.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -156,4 +157,11 @@ void known_secrets_add_sink(struct redactor *r, const struct conf_sink *sink, co
         add_tenant(r, endpoint, tenant);
     else /* it may be a tenant's copy already */
         add_endpoint(r, endpoint);
+}
+
+void known_secrets_add_listed(struct redactor *r, const struct conf_sink *sink, const char *headers,
+                              const char *query)
+{
+    if (sink->forwarded != NULL)
+        request_context_add_credentials(sink->forwarded->context, headers, query, r);
 }

@@ -150,6 +150,8 @@ enum status stored_open(struct command *c, const struct stored_options *options,
     out->key_secrets = forward_key_secrets(
         options->sink != NULL ? target : route_url_nearest_sink(target->forwarded, options->url),
         &target->forwarded->policy);
+    if (options->sink == NULL)
+        target->success_text = route_url_success_text(target->forwarded, options->url);
     out->live = (struct live_route){target->policy.url, out->id, .endpoint = target->forwarded};
     return live_route_find(c, options->sink, &out->live);
 }
@@ -185,6 +187,7 @@ static enum status complete(const struct conf_sink *target, const char *id,
     out->authorities = target->authorities;
     signed_call_add_credentials(out);
     known_secrets_add_sink(&out->secrets, target, message.tenant, NULL);
+    known_secrets_add_listed(&out->secrets, target, message.headers, message.query);
     known_secrets_add_conf(&out->secrets, trial->conf);
     sink_request_release(&request);
     buf_release(&key_lines);

@@ -454,6 +454,7 @@ static const char *exec_start(struct sink_attempt *a, const struct sink_message 
     known_secrets_add_sink(&e->secrets, a->sink, message->tenant, a->secrets);
     redactor_add_headers(&e->secrets, message->headers);
     redactor_add_query(&e->secrets, message->query);
+    known_secrets_add_listed(&e->secrets, a->sink, message->headers, message->query);
     e->run = shared;
     snprintf(e->run->home, sizeof(e->run->home), "%s", choose_home());
     e->run->lease_until = message->lease_until;

@@ -6,6 +6,7 @@
 #include "http/excerpt.h"
 #include "outbox/review_reasons.h"
 #include "outbox/sink_request.h"
+#include "outbox/sink_response.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -91,13 +92,17 @@ static void quote_response(const struct sink_attempt *a, const struct web_respon
                            a->secrets);
     redactor_add_query(&secrets, strchr(http->request.url.data, '?'));
     redactor_add_headers(&secrets, http->request.headers.data);
+    known_secrets_add_listed(&secrets, a->sink, http->request.headers.data,
+                             strchr(http->request.url.data, '?'));
     excerpt(response, &secrets, out);
     redactor_release(&secrets);
 }
 
-/* Returns what a status code means for the user; "" for most codes. */
+/* Returns what a failed attempt's status code means for the user; "" for most codes. */
 static const char *hint(const struct conf_sink *sink, int code)
 {
+    if (conf_sink_succeeds(sink, code))
+        return ": " SINK_WRONG_TEXT;
     if (code == 410)
         return ": the receiver accepts no more messages";
     if (code >= 300 && code < 400)
@@ -148,6 +153,8 @@ static void describe_response(struct sink_attempt *a, const struct web_response 
     char text[EXCERPT_MAX];
 
     quote_response(a, response, text);
+    if (text[0] == '\0' && conf_sink_succeeds(a->sink, response->code))
+        snprintf(text, sizeof(text), "it has no text");
     snprintf(a->result.error, SINK_ERROR_MAX, "HTTP %d%s%s%s%s", response->code,
              hint(a->sink, response->code),
              is_target         ? " ("
@@ -176,7 +183,8 @@ static void read_failure(struct sink_attempt *a, struct web_response *response)
     result->seen = may_have_acted(response);
     result->retry_after = requested_pause(response);
     result->unavailable = response->timed_out || code == 0 || (code >= 502 && code <= 504);
-    result->failed_itself = code >= 400 && (code < 502 || code > 504 || result->echo == ECHO_KEY);
+    result->failed_itself = sink_response_judge(a->sink, response) == RESPONSE_WRONG_TEXT ||
+                            (code >= 400 && (code < 502 || code > 504 || result->echo == ECHO_KEY));
     result->gone = code == 410;
     result->throttles = code == 429 || result->retry_after > 0;
     /* Some receivers act and then redirect, so each retry could repeat the effect. Forwards are
@@ -208,7 +216,7 @@ static bool http_advance(struct sink_attempt *a)
         snprintf(a->result.error, SINK_ERROR_MAX,
                  "HTTP %d from hookonce itself: forward to the application's URL instead",
                  response->code);
-    else if (conf_sink_succeeds(a->sink, response->code))
+    else if (sink_response_judge(a->sink, response) == RESPONSE_SUCCESS)
         a->result.delivered = true;
     else
         read_failure(a, response);

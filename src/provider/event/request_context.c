@@ -5,6 +5,7 @@
 #include "provider/form.h"
 #include "sensitive.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -142,8 +143,8 @@ static enum match own_header(const struct scheme *scheme, const char *folded)
     return vendor ? MATCH_PATTERN : MATCH_NONE;
 }
 
-bool request_context_holds_signature(const struct scheme *scheme, const char *kind,
-                                     const char *folded)
+/* Includes numbered signatures, which providers send while secrets are rotated. */
+static bool holds_signature(const struct scheme *scheme, const char *kind, const char *folded)
 {
     for (; scheme != NULL; scheme = scheme->next_variant) {
         const char *name = place_of(scheme->signature, kind);
@@ -153,6 +154,53 @@ bool request_context_holds_signature(const struct scheme *scheme, const char *ki
             return true;
     }
     return false;
+}
+
+bool request_context_never_keeps(const struct scheme *scheme, const char *kind, const char *folded)
+{
+    return holds_signature(scheme, kind, folded) ||
+           (strcmp(kind, HEADER) == 0 &&
+            (strstr(folded, "cookie") != NULL || strcmp(folded, "authorization") == 0 ||
+             strcmp(folded, "proxy-authorization") == 0));
+}
+
+bool request_context_lists(const char *selection, const char *kind, const char *folded)
+{
+    enum match match = find_place(selection, kind, folded);
+
+    return match == MATCH_NAME || (match == MATCH_PATTERN && strcmp(kind, QUERY) == 0);
+}
+
+/* Reads fields that end at the first character of separators, and whose names end at either. */
+static void add_credentials(const char *selection, const char *kind, const char *at,
+                            const char *separators, struct redactor *secrets)
+{
+    const char end[] = {separators[0], '\0'};
+    char folded[NAME_BYTES + 1], value[REDACT_TEXT_MAX];
+
+    for (size_t len; at != NULL && *at != '\0'; at += len + (at[len] != '\0')) {
+        size_t name_len = strcspn(at, separators);
+
+        len = strcspn(at, end);
+        if (name_len == len || !fold_name(at, name_len, folded) ||
+            !request_context_lists(selection, kind, folded) ||
+            sensitive_name(folded) == SENSITIVE_NO)
+            continue;
+        name_len += 1 + strspn(at + name_len + 1, " ");
+        snprintf(value, sizeof(value), "%.*s", (int)(len - name_len), at + name_len);
+        redactor_add(secrets, value);
+        explicit_bzero(value, sizeof(value));
+    }
+}
+
+void request_context_add_credentials(const char *selection, const char *headers, const char *query,
+                                     struct redactor *secrets)
+{
+    if (selection == NULL)
+        return;
+    add_credentials(selection, HEADER, headers, "\n:", secrets);
+    add_credentials(selection, QUERY, query != NULL && *query == '?' ? query + 1 : query,
+                    "&=", secrets);
 }
 
 const char *request_context_refused(const struct scheme *scheme, const char **selection, int *len)
@@ -166,8 +214,8 @@ const char *request_context_refused(const struct scheme *scheme, const char **se
         *selection += *len;
         if (name != NULL && place[*len - 1] != '*' &&
             (!fold_name(name, (size_t)(*selection - name), folded) ||
-             sensitive_name(folded) == SENSITIVE_YES ||
-             request_context_holds_signature(scheme, kind, folded)))
+
+             request_context_never_keeps(scheme, kind, folded)))
             return place;
     }
     return NULL;
@@ -180,8 +228,7 @@ static bool wants_name(const struct collector *c, const char *kind, const char *
 
     if (c->defaults && by_default > match)
         match = by_default;
-    return match != MATCH_NONE &&
-           !request_context_holds_signature(c->policy->scheme, kind, folded) &&
+    return match != MATCH_NONE && !holds_signature(c->policy->scheme, kind, folded) &&
            sensitive_name(folded) <= (match == MATCH_NAME ? SENSITIVE_MAYBE : SENSITIVE_NO);
 }
 

@@ -39,7 +39,7 @@ enum {
 #define ENVELOPE "envelope"
 
 /* What happens to a header or a query parameter. */
-enum verdict { KEEP, RENEW, OFF, SENSITIVE, PROXY, REPLACED, SECRET, LIMIT };
+enum verdict { KEEP, RENEW, OFF, SENSITIVE, CREDENTIAL, PROXY, REPLACED, SECRET, LIMIT };
 
 static const struct {
     const char *word; /* stored in "withheld" */
@@ -48,11 +48,36 @@ static const struct {
 } reasons[] = {
     [OFF] = {"off", "context is off", true},
     [SENSITIVE] = {"sensitive", "it may be a secret", true},
+    [CREDENTIAL] = {"credential", "it has the name of a credential", true},
     [PROXY] = {"proxy", "web servers and proxies set it", true},
     [REPLACED] = {"replaced", "hookonce sends its own, which differs for every event", true},
     [SECRET] = {"secret", "secrets and signatures are never stored", false},
     [LIMIT] = {"limit", "it is not text, or exceeds the size limits", false},
 };
+
+/* An object of the record that is filled while other members are written. It takes no memory until
+ * it gets a member. */
+struct side_object {
+    struct buf text;
+    struct jsonbuild object;
+};
+
+static void side_add(struct side_object *side, const char *name, const char *value)
+{
+    if (side->object.out == NULL)
+        side->object = jsonbuild_new_object(&side->text);
+    jsonbuild_bytes(side->object, name, value, strlen(value));
+}
+
+/* Adds the object to a parent, unless it is empty, and releases it. */
+static void side_finish(struct side_object *side, struct jsonbuild parent, const char *name)
+{
+    if (buf_failed(&side->text))
+        buf_starve(parent.out);
+    else if (side->object.out != NULL)
+        jsonbuild_json(parent, name, side->text.data);
+    buf_release(&side->text);
+}
 
 struct recorder {
     const struct original_source *source;
@@ -63,7 +88,8 @@ struct recorder {
     size_t room;           /* bytes left for the headers */
     int kept, withheld_count;
     struct buf names; /* the content of that member */
-    struct jsonbuild record, headers, withheld;
+    struct jsonbuild record, headers;
+    struct side_object withheld, credentials, masked_headers, masked_query;
 };
 
 static bool has_secret(const struct recorder *r, const char *text, size_t len)
@@ -79,7 +105,7 @@ static void withhold(struct recorder *r, const char *kind, const char *name, enu
         return;
     snprintf(place, sizeof(place), "%s%.*s", kind, NAME_MAX_BYTES,
              has_secret(r, name, strlen(name)) ? MASK_TEXT : name);
-    jsonbuild_text(r->withheld, place, reasons[why].word);
+    side_add(&r->withheld, place, reasons[why].word);
 }
 
 /* Classifies a name that holds one of the provider's signatures; returns false for any other name.
@@ -101,18 +127,32 @@ static bool classify_signature(const struct recorder *r, const char *kind, const
     return found;
 }
 
-/* Classifies a name by the rules that headers and parameters share. */
-static enum verdict classify_name(const struct recorder *r, const char *kind, const char *folded)
+static bool is_listed(const struct recorder *r, const char *kind, const char *folded)
+{
+    return r->source->selection != NULL &&
+           request_context_lists(r->source->selection, kind, folded);
+}
+
+static enum sensitivity sensitivity_of(const char *folded)
 {
     enum sensitivity sensitivity = sensitive_name(folded);
 
-    if (sensitivity == SENSITIVE_YES ||
-        request_context_holds_signature(r->signatures[0], kind, folded))
+    return sensitivity == SENSITIVE_MAYBE && strstr(folded, "idempotency-key") != NULL
+               ? SENSITIVE_NO
+               : sensitivity;
+}
+
+/* Classifies a name by the rules that headers and parameters share. */
+static enum verdict classify_name(const struct recorder *r, const char *kind, const char *folded)
+{
+    enum sensitivity sensitivity = sensitivity_of(folded);
+
+    if (request_context_never_keeps(r->signatures[0], kind, folded))
         return SECRET;
-    if (header_name_find(r->source->selection, kind, folded) != NULL)
+    if (is_listed(r, kind, folded))
         return KEEP;
-    if (sensitivity == SENSITIVE_MAYBE && strstr(folded, "idempotency-key") == NULL)
-        return SENSITIVE;
+    if (sensitivity != SENSITIVE_NO)
+        return sensitivity == SENSITIVE_YES ? CREDENTIAL : SENSITIVE;
     return r->defaults ? KEEP : OFF;
 }
 
@@ -124,12 +164,21 @@ static bool is_needed(const struct recorder *r, const char *folded, enum verdict
         if (header_name_in_scheme(*s, folded) != NULL || cloudevents_is_attribute(*s, folded))
             return true;
     }
-    for (const char *const *place = r->source->places; verdict != SECRET && *place != NULL;
-         place++) {
+    if (verdict == SECRET || verdict == CREDENTIAL)
+        return false;
+    for (const char *const *place = r->source->places; *place != NULL; place++) {
         if (header_name_find(*place, HEADER, folded) != NULL)
             return true;
     }
     return false;
+}
+
+/* Returns whether one of two values repeats the other, which may be NULL. */
+static bool is_copy(const char *value, size_t len, const char *other)
+{
+    return other != NULL && other[0] != '\0' &&
+           (strcmp(value, other) == 0 ||
+            (len >= ELEMENT_MAX && (strstr(other, value) != NULL || strstr(value, other) != NULL)));
 }
 
 /* Returns whether a value is an HTTP credential, a JWT or a copy of the signature, whatever the
@@ -138,8 +187,32 @@ static bool looks_secret(const struct recorder *r, const char *value, size_t len
 {
     return strncasecmp(value, "Bearer ", strlen("Bearer ")) == 0 ||
            strncasecmp(value, "Basic ", strlen("Basic ")) == 0 || place_of(value, "eyJ") != NULL ||
-           (len >= ELEMENT_MAX && r->signature != NULL &&
-            (strstr(r->signature, value) != NULL || strstr(value, r->signature) != NULL));
+           is_copy(value, len, r->signature);
+}
+
+/* Classifies a header whose name alone does not withhold it. */
+static enum verdict classify_content(const struct recorder *r, const char *folded,
+                                     const char *value, size_t len)
+{
+    if (is_listed(r, HEADER, folded)) /* some servers pass Authorization on under another name */
+        return is_copy(value, len, http_header(r->source->request, "Authorization")) ? SECRET
+                                                                                     : KEEP;
+    if (header_name_is_proxy(folded))
+        return PROXY;
+    if (strcmp(folded, "idempotency-key") == 0)
+        return REPLACED;
+    return looks_secret(r, value, len) ? SENSITIVE : KEEP;
+}
+
+/* Notes that a stored header must be masked, if it is a listed credential. Returns whether it is.
+ */
+static bool mask_header(struct recorder *r, const char *folded, const char *value)
+{
+    if (!is_listed(r, HEADER, folded) ||
+        (sensitivity_of(folded) == SENSITIVE_NO && !looks_secret(r, value, strlen(value))))
+        return false;
+    side_add(&r->masked_headers, folded, MASK_TEXT);
+    return true;
 }
 
 static enum verdict classify_header(const struct recorder *r, const char *folded, const char *value)
@@ -151,13 +224,8 @@ static enum verdict classify_header(const struct recorder *r, const char *folded
 
     if (!essential) {
         verdict = classify_name(r, HEADER, folded);
-        if (verdict == KEEP && header_name_is_proxy(folded))
-            verdict = PROXY;
-        if (verdict == KEEP && strcmp(folded, "idempotency-key") == 0 &&
-            header_name_find(r->source->selection, HEADER, folded) == NULL)
-            verdict = REPLACED;
-        if (verdict == KEEP && looks_secret(r, value, len))
-            verdict = SENSITIVE;
+        if (verdict == KEEP)
+            verdict = classify_content(r, folded, value, len);
         if (verdict != KEEP && is_needed(r, folded, verdict))
             verdict = KEEP;
     }
@@ -189,6 +257,7 @@ static void record_value(struct recorder *r, const char *folded, const char *val
     /* The dispatcher of release 1.0.0 looks for Content-Type only in the record. */
     if (!is_type && text_has_word(r->source->context_headers, folded)) {
         add_name(r, folded);
+        mask_header(r, folded, value);
         return;
     }
     verdict = classify_header(r, folded, value);
@@ -198,7 +267,10 @@ static void record_value(struct recorder *r, const char *folded, const char *val
         withhold(r, HEADER, folded, verdict);
     if (verdict != KEEP)
         return;
-    jsonbuild_bytes(r->headers, folded, value, strlen(value));
+    if (mask_header(r, folded, value))
+        side_add(&r->credentials, folded, value);
+    else
+        jsonbuild_bytes(r->headers, folded, value, strlen(value));
     size = strlen(folded) + strlen(value);
     r->room -= size < r->room ? size : r->room;
     r->kept++;
@@ -452,6 +524,16 @@ static void add_parameter(const char *text, size_t len, struct buf *query)
     }
 }
 
+/* Notes that a stored parameter must be masked, if it is a listed credential. */
+static void mask_parameter(struct recorder *r, const char *name)
+{
+    char folded[SCHEME_PLACE_MAX];
+
+    if (is_listed(r, QUERY, header_name_fold(name, folded)) &&
+        sensitivity_of(folded) != SENSITIVE_NO)
+        side_add(&r->masked_query, name, MASK_TEXT);
+}
+
 static void record_query(struct recorder *r)
 {
     const char *at = http_param(r->source->request, "QUERY_STRING");
@@ -472,6 +554,7 @@ static void record_query(struct recorder *r)
         if (verdict == KEEP) {
             buf_text(&query, "&");
             add_parameter(at, len, &query);
+            mask_parameter(r, name);
         } else if (verdict != RENEW) {
             withhold(r, QUERY, name, verdict);
         }
@@ -521,12 +604,24 @@ static bool record_envelope(struct recorder *r, const struct payload *whole)
     }
     len = before + strlen(after);
     if (len > SMALL_ENVELOPE && !elements_envelopes_fit(len, r->source->elements)) {
-        jsonbuild_text(r->withheld, ENVELOPE, reasons[LIMIT].word);
+        side_add(&r->withheld, ENVELOPE, reasons[LIMIT].word);
         return false;
     }
     record_before(r, text, before, marked);
     jsonbuild_bytes(r->record, "after", after, strlen(after));
     return true;
+}
+
+static void record_masked(struct recorder *r)
+{
+    struct jsonbuild masked;
+
+    if (r->masked_headers.object.out == NULL && r->masked_query.object.out == NULL)
+        return;
+    side_finish(&r->credentials, r->record, "credentials");
+    masked = jsonbuild_object(r->record, "masked");
+    side_finish(&r->masked_headers, masked, "headers");
+    side_finish(&r->masked_query, masked, "query");
 }
 
 bool original_record(const struct original_source *source, struct buf *out)
@@ -536,33 +631,52 @@ bool original_record(const struct original_source *source, struct buf *out)
                          .defaults = request_context_has_defaults(source->selection),
                          .room = PART_MAX,
                          .record = jsonbuild_new_object(out)};
-    struct buf withheld;
     bool whole;
 
     renewal_list(source->policy->scheme, source->request, r.signatures);
     r.signature = signature_of(&r, source->policy->scheme);
     buf_init(&r.names, TEXT_MAX);
-    r.withheld = jsonbuild_new_object(&withheld);
     record_headers(&r);
     record_signatures(&r);
     record_query(&r);
     whole = source->policy->scheme->each == NULL || record_envelope(&r, &source->whole->payload);
-    if (buf_failed(&r.names) || buf_failed(&withheld))
+    record_masked(&r);
+    side_finish(&r.withheld, r.record, "withheld");
+    if (buf_failed(&r.names))
         buf_starve(out);
-    else if (!jsonbuild_is_empty(r.withheld))
-        jsonbuild_json(r.record, "withheld", withheld.data);
     buf_release(&r.names);
-    buf_release(&withheld);
     return whole;
+}
+
+static enum verdict verdict_of(const char *reason)
+{
+    enum verdict verdict = OFF;
+
+    while (verdict < LIMIT && strcmp(reasons[verdict].word, reason) != 0)
+        verdict++;
+    return verdict;
+}
+
+const char *original_reason_text(const char *reason)
+{
+    return reasons[verdict_of(reason)].why;
+}
+
+bool original_would_keep_parameter(const char *selection, const char *name, const char *reason)
+{
+    enum verdict verdict = verdict_of(reason);
+    char folded[SCHEME_PLACE_MAX];
+
+    return (verdict == OFF && request_context_has_defaults(selection)) ||
+           (reasons[verdict].can_be_listed &&
+            request_context_lists(selection, QUERY, header_name_fold(name, folded)));
 }
 
 static void write_advice(const char *place, const char *word, char *advice, size_t size)
 {
     const char *header = place_of(place, HEADER);
-    size_t n = OFF;
+    enum verdict n = verdict_of(word);
 
-    while (n < LIMIT && strcmp(reasons[n].word, word) != 0)
-        n++;
     if (strcmp(place, ENVELOPE) == 0)
         snprintf(advice, size,
                  "the text around the list, times the number of its elements, exceeds %d MiB; the "

@@ -239,6 +239,7 @@ static void head_begin(struct head *h, const struct scheme_policy *policy,
     reserve_names(h, text_at(original, "names"));
     each_text(h, field_get(context, "headers"), head_set);
     each_text(h, field_get(original, "headers"), head_set);
+    each_text(h, field_get(original, "credentials"), head_set);
     if (target->signed_url != NULL) { /* the sender's would change the URL that the route sees */
         head_set(h, "x-forwarded-proto", NULL);
         head_set(h, "x-forwarded-host", NULL);

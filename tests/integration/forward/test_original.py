@@ -52,7 +52,7 @@ class Original(Forward):
         self.assertNotIn("x-zebra", self.db.one("SELECT request -> 'headers' FROM webhook_inbox"))
 
     def test_withheld_values(self):
-        self.forward(endpoint="context = query:pass query:token header:X-Real-IP")
+        self.forward(endpoint="context = query:pass header:Cookie header:X-Real-IP")
         private = {"Authorization": "Bearer private1", "Cookie": "a=private2", "X-Shop-Key": "private3", "X-Echo": hook.SECRET,
                    "X-Long": "private4" * 600, "Via": "private5", "X-Caller": "bearer private8", "X-User": "eyJprivate9.e30.c2ln",
                    "Referer": "https://a.example/?t=private10", "X-Psk": "private11", "Idempotency-Key": "private12"}
@@ -64,10 +64,10 @@ class Original(Forward):
         self.assertEqual(request.headers["Idempotency-Key"], "webhook:evt_1:stripe:billing:to:app")
         advice = dict(re.findall(r"(?m)^withheld +(\S+): (.*)", self.cli("show", "evt_1")))
         self.assertEqual(set(advice), {"query:key", "query:token", "query:********", *("header:" + name.lower() for name in private)})
-        for place in "query:key", "header:x-shop-key", "header:via", "header:idempotency-key":
+        for place in "query:key", "query:token", "header:x-shop-key", "header:via", "header:idempotency-key":
             self.assertIn("context = " + place, advice[place])
         self.assertIn("header = authorization: VALUE", advice["header:authorization"])
-        self.assertEqual(re.findall(r"context cannot keep (\S+):", self.cli("config")), ["query:token"])
+        self.assertEqual(re.findall(r"context cannot keep (\S+):", self.cli("config")), ["header:Cookie"])
 
     def test_rotation_with_one_signature(self):
         def signer(request):
