@@ -40,16 +40,28 @@ static bool has_challenge(const struct scheme *scheme, const struct http_request
     return found;
 }
 
-/* Returns whether the request has a signature or a secret. A secret in the path does not count,
- * because every path has a last segment. */
+/* Microsoft Graph's challenge is a POST of plain text. */
+static bool has_event_body(const struct http_request *request)
+{
+    const char *length = http_param(request, "CONTENT_LENGTH");
+
+    return (length != NULL ? strcmp(length, "0") != 0
+                           : http_header(request, "Transfer-Encoding") != NULL) &&
+           place_of(http_param(request, "CONTENT_TYPE"), "text/plain") == NULL;
+}
+
+/* Returns whether the request has a signature or a secret. Every path has a last segment, and the
+ * body is not read yet, so a credential in either is assumed if there is a body and the challenge
+ * is in the query. That may be a permanent part of the URL, and must not hide events. */
 static bool is_signed(const struct scheme *scheme, const struct http_request *request)
 {
     struct buf text;
     bool found;
 
+    if (strcmp(scheme->signature, "path") == 0 || place_of(scheme->signature, "body:") != NULL)
+        return place_of(scheme->challenge, "query:") != NULL && has_event_body(request);
     buf_init(&text, SCHEME_SECRET_MAX);
-    found = strcmp(scheme->signature, "path") != 0 &&
-            place_read(scheme->signature, request, NULL, NUMBERS_NONE, &text) == FIELD_OK;
+    found = place_read(scheme->signature, request, NULL, NUMBERS_NONE, &text) == FIELD_OK;
     buf_wipe(&text);
     return found;
 }
@@ -110,7 +122,7 @@ static enum status check_token(const struct scheme_policy *policy,
 /* Appends a text escaped for JSON, without the quotation marks. */
 static void add_json(const char *text, size_t len, struct buf *out)
 {
-    struct json_object *json = json_object_new_string_len(text, (int)len);
+    struct json_object *json = json_object_new_string_len(len > 0 ? text : "", (int)len);
     const char *quoted = json == NULL ? NULL : json_object_to_json_string(json);
 
     if (quoted == NULL)
@@ -203,16 +215,17 @@ enum status challenge_response(const struct scheme_policy *policy,
 {
     const struct scheme *scheme = policy->scheme;
     enum status status = json == NULL ? check_token(policy, request) : ST_OK;
-    struct buf value;
+    const bool is_get = scheme->challenge != NULL && strcmp(scheme->challenge, CHALLENGE_GET) == 0;
+    struct buf value = {0};
 
     reply->text = "";
     if (challenge_by_options(request))
         return allow_origin(request, reply);
-    if (status != ST_OK || strcmp(scheme->challenge, CHALLENGE_GET) == 0)
+    if (status != ST_OK || (is_get && scheme->challenge_response == NULL))
         return status;
     if (json == NULL && place_of(scheme->challenge, "body:") != NULL)
         return ST_OK; /* an unsigned ping has nothing to echo */
-    if (!read_challenge(scheme, request, json, &value)) {
+    if (!is_get && !read_challenge(scheme, request, json, &value)) {
         status = ST_NOMEM; /* it was read before, so only memory can be missing */
     } else if (scheme->challenge_response == NULL) {
         status = echo(scheme, &value, reply);
