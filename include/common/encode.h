@@ -34,5 +34,7 @@ bool decode(enum encoding encoding, const char *text, size_t len, unsigned char 
 void encode_base64url(const void *bytes, size_t len, struct buf *out);
 /* Appends the bytes of such a text. Returns false if it is malformed, or if out fails. */
 bool decode_base64url(const char *text, size_t len, struct buf *out) MUST_CHECK;
+/* The same for either alphabet of base64, with or without padding and line breaks. */
+bool decode_any_base64(const char *text, size_t len, struct buf *out) MUST_CHECK;
 
 #endif

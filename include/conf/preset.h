@@ -38,6 +38,8 @@ struct preset {
     const char *setup; /* steps at the provider, without a final full stop */
     const char *note;  /* a limit or caveat that no key expresses; may be NULL */
     const char *yours; /* the "yours = KEY = VALUE" lines, which the user completes; or NULL */
+    /* For a gateway (gateway.h): what its signature does not cover, in sentences; else NULL. */
+    const char *not_signed;
     /* How setup asks for a secret that is not a signing secret; may be NULL. */
     const char *prompt;
     /* The default of that key for the endpoint's HTTP forwards; may be NULL. */

@@ -40,6 +40,8 @@ void form_release(struct form *form);
 
 /* Appends a text, percent-encoded. */
 void form_escape(const char *text, struct buf *out);
+/* Removes the fields of that name from a form's text, and appends the new one. */
+void form_set(struct buf *form, const char *name, const char *value);
 /* Decodes the byte at *at, which is before end, and moves *at past it. */
 char form_decode_byte(const char **at, const char *end);
 

@@ -142,10 +142,12 @@ struct scheme {
 
     /* The template of the text that the provider signs (the key "signed"). Its placeholders are
      * {body}, {time}, {id}, {url}, {form} (the sorted fields), {crc32} (of the body, in decimal),
-     * {secret}, and places such as {header:X-Nonce} and {body:event.id}. SIGNED_NONE: nothing is
-     * signed, and the provider sends the secret itself instead of a signature. */
+     * {secret}, {gateway} (gateway.h), and places such as {header:X-Nonce} and {body:event.id}.
+     * SIGNED_NONE: nothing is signed, and the provider sends the secret itself instead of a
+     * signature. */
     const char *signed_text;
     enum algorithm algorithm;
+    bool unkeyed; /* with ALGORITHM_HMAC: the signature is a plain hash of a text with the secret */
     struct scheme_jwt jwt;
     /* If set, the public key comes from this certificate, and the secret is only a part of the
      * signed text. NULL: the secret is the key. */
@@ -220,9 +222,9 @@ struct scheme {
     const char *spellings;     /* further header names that are not simply capitalized */
     bool signature_list;       /* the SDK accepts several signatures, as for Standard Webhooks */
     bool ignores_age;          /* the SDK accepts the original signature at any time */
-    bool unkeyed;              /* a companion that is a plain digest of a text with {secret} */
 
     enum scheme_protocol protocol;
+    const struct gateway *gateway;     /* gateway.h; NULL: the provider is not among them */
     const struct scheme *next_variant; /* another way in which the provider signs */
 };
 
@@ -262,7 +264,7 @@ struct scheme_facts {
     size_t digest_len;                /* 0 unless the policy has single_use */
     int64_t claimed_time;             /* also set if unverified, so only for display; 0: none */
     int rejected;                     /* elements that the verified body lacks (elements.h) */
-    char detail[SCHEME_DETAIL_MAX];   /* what was wrong with a JWT, elements or url; or "" */
+    char detail[SCHEME_DETAIL_MAX];   /* what was wrong with the request; or "" */
 };
 
 /* Returns the provider's row, or NULL. */

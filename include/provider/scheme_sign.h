@@ -57,6 +57,17 @@ void scheme_token(const struct scheme_signing *s, struct buf *out);
  * additional headers or query parameters. */
 bool scheme_can_sign(const struct scheme_policy *policy) MUST_CHECK;
 
+/* Returns whether hookonce can sign a body that holds its own signature: that of a gateway with a
+ * shared secret, or a plain hash of its fields. scheme_sign then writes only the other headers. */
+bool scheme_can_sign_body(const struct scheme_policy *policy) MUST_CHECK;
+/* Appends the signature for such a body. ST_SIG_MALFORMED, perhaps with the reason in detail: the
+ * body does not fit. ST_JSON, ST_FORM, ST_NOMEM, ST_INTERNAL. */
+enum status scheme_sign_body(const struct scheme_signing *s, struct buf *signature,
+                             char detail[SCHEME_DETAIL_MAX]) MUST_CHECK;
+
+/* Returns whether hookonce can sign a test event in either way. */
+bool scheme_can_test(const struct scheme_policy *policy) MUST_CHECK;
+
 /* Returns whether scheme_sign writes a header for the places: a scheme's id or type. */
 bool scheme_writes_header(const struct scheme_place *places) MUST_CHECK;
 

@@ -4,6 +4,7 @@
 #include "common/jsonbuild.h"
 #include "common/text.h"
 #include "conf/preset.h"
+#include "provider/gateway.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -73,7 +74,9 @@ static void add_unsigned(const struct scheme *s, void (*add)(void *to, const cha
         add(to, "body");
         return;
     }
-    if (!scheme_signs(s, "{body}") && !scheme_signs(s, "{form}") && s->protocol != PROTOCOL_SNS)
+    if (s->gateway != NULL ? s->gateway->partly_signed
+                           : !scheme_signs(s, "{body}") && !scheme_signs(s, "{form}") &&
+                                 s->protocol != PROTOCOL_SNS)
         add(to, "content");
     if (!scheme_signs(s, "{time}"))
         add(to, "time");
@@ -191,10 +194,17 @@ static void print_unsigned(void *label, const char *part)
     *next = "";
 }
 
-static void print_unsigned_parts(const struct scheme *s)
+static void print_unsigned_parts(const struct provider *p)
 {
+    const struct scheme *s = scheme_shown(p);
     const char *label = "Not signed:";
 
+    if (p->preset->not_signed != NULL) {
+        print_text(label, p->preset->not_signed);
+        label = "";
+        print_unsigned(&label, "time");
+        return;
+    }
     add_unsigned(s, print_unsigned, &label);
     if (strncmp(s->id[0].where, "header:", 7) == 0 && !scheme_signs(s, "{id}"))
         print_text(label, "A captured event could come again with a new id, so guard each effect "
@@ -238,7 +248,7 @@ static void print_one(const struct provider *p)
     print_text("Recurring:", endpoint(p)->recurring);
     print_event_time(p);
     print_text("Note:", p->preset->note);
-    print_unsigned_parts(scheme_shown(p));
+    print_unsigned_parts(p);
     print_text("Signature:", evidence_texts[p->preset->evidence]);
     for (int i = 0; p->preset->sources[i] != NULL; i++)
         print_text(i == 0 ? "Source:" : "", p->preset->sources[i]);
@@ -364,6 +374,7 @@ static const char hmac_template[] =
     "#timestamp = X-Timestamp\n"
     "#signed = {time}.{body}\n"
     "# If the provider sends the secret itself, set signed = none, and prefix = Bearer if needed.\n"
+    "# For a plain hash instead of an HMAC, set algorithm = hash, and put {secret} into signed.\n"
     "# If the signature is a JWT, see JSON Web Tokens in hookonce.conf(5).\n"
     "\n"
     "# The event's id, which must differ between events and stay the same in a retry:\n"

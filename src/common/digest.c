@@ -12,10 +12,9 @@ static const struct {
     const char *name; /* OpenSSL's name too */
     size_t len;
 } hashes[] = {
-    [DIGEST_SHA256] = {"sha256", 32},
-    [DIGEST_SHA1] = {"sha1", 20},
-    [DIGEST_SHA512] = {"sha512", 64},
-    [DIGEST_MD5] = {"md5", 16},
+    [DIGEST_SHA256] = {"sha256", 32}, [DIGEST_SHA1] = {"sha1", 20},
+    [DIGEST_SHA512] = {"sha512", 64}, [DIGEST_MD5] = {"md5", 16},
+    [DIGEST_SHA384] = {"sha384", 48},
 };
 
 const char *digest_name(enum digest_hash hash)

@@ -1,5 +1,6 @@
 #include "common/encode.h"
 
+#include <limits.h>
 #include <openssl/evp.h>
 #include <string.h>
 
@@ -168,4 +169,25 @@ bool decode_base64url(const char *text, size_t len, struct buf *out)
     }
     buf_grew(out, n);
     return i == len && count < 6 && (bits & ((1U << count) - 1)) == 0;
+}
+
+bool decode_any_base64(const char *text, size_t len, struct buf *out)
+{
+    struct buf url;
+    bool valid;
+
+    buf_init(&url, INT_MAX);
+    for (size_t i = 0; i < len; i++) {
+        const char *c = text + i;
+
+        if (*c != '\r' && *c != '\n')
+            buf_add(&url, *c == '+' ? "-" : *c == '/' ? "_" : c, 1);
+    }
+    for (int padding = 0; padding < 2 && url.len > 0 && url.data[url.len - 1] == '='; padding++)
+        url.len--;
+    if (buf_failed(&url))
+        buf_starve(out);
+    valid = url.len > 0 && decode_base64url(url.data, url.len, out);
+    buf_release(&url);
+    return valid;
 }

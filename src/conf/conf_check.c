@@ -4,6 +4,7 @@
 #include "conf_keys.h"
 #include "provider/credential.h"
 #include "provider/elements.h"
+#include "provider/gateway.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -104,19 +105,6 @@ static void note_unsigned_body(struct conf_reader *r, const struct conf_endpoint
                   "API before acting on them");
 }
 
-/* A provider's formula that has the secret is usually a plain hash. This is not an error, because a
- * few providers do put the secret into the text of an HMAC. */
-static void note_plain_hash(struct conf_reader *r, const struct conf_endpoint *e)
-{
-    if (!e->own.jwt.on && e->own.algorithm == ALGORITHM_HMAC &&
-        scheme_signs(&e->own, SCHEME_SECRET_PART))
-        conf_note(r, conf_line_of(e, "signed"),
-                  "signed has " SCHEME_SECRET_PART ", but the signature is still an HMAC: a plain "
-                  "hash of fields and the secret is not supported, and would reject every "
-                  "delivery. For such a provider, remove the signature's keys and end path "
-                  "with /" SCHEME_SECRET_PART);
-}
-
 static const char *first_header(const struct scheme_place *rules)
 {
     for (int i = 0; i < SCHEME_PLACES && rules[i].where != NULL; i++) {
@@ -154,6 +142,9 @@ static void check_custom_scheme(struct conf_reader *r, struct conf_endpoint *e)
     const char *id = own->id[0].where;
     bool timed = own->timestamp != NULL;
 
+    own->gateway = e->preset == NULL ? NULL : gateway_find(e->preset->name);
+    if (own->gateway != NULL)
+        own->form = own->gateway->form;
     conf_check_jwt(r, e);
     apply_secret_in_path(r, e);
     if (own->signature == NULL)
@@ -193,7 +184,7 @@ static void check_custom_scheme(struct conf_reader *r, struct conf_endpoint *e)
     check_challenge(r, e);
     check_each(r, e);
     note_unsigned_body(r, e);
-    note_plain_hash(r, e);
+    conf_check_custom(r, e);
     own->id_header = scheme_signs(own, "{id}") ? signed_id_header(e) : NULL;
     own->tolerance = timed || own->jwt.on ? TOLERANCE_DEFAULT : 0;
     if (scheme_time_element(own) != NULL && own->separator == '\0')
@@ -525,6 +516,7 @@ static void check_endpoint(struct conf_reader *r, struct conf_endpoint *e)
     check_scheme_keys(r, e);
     conf_apply_defaults(e);
     check_applicable_keys(r, e);
+    conf_check_reply(r, e);
     if (conf_needs_api_key(e) && e->written_key.count == 0)
         conf_error(
             r, e->line,

@@ -271,15 +271,14 @@ static const struct conf_word keys[] = {{"text", KEY_TEXT},
                                         {"either", KEY_EITHER},
                                         {NULL, 0}};
 
-static const struct conf_word hashes[] = {{"sha256", DIGEST_SHA256},
-                                          {"sha1", DIGEST_SHA1},
-                                          {"sha512", DIGEST_SHA512},
-                                          {"md5", DIGEST_MD5},
-                                          {NULL, 0}};
+static const struct conf_word hashes[] = {{"sha256", DIGEST_SHA256}, {"sha1", DIGEST_SHA1},
+                                          {"sha384", DIGEST_SHA384}, {"sha512", DIGEST_SHA512},
+                                          {"md5", DIGEST_MD5},       {NULL, 0}};
 
-enum { AS_JWT = 16 }; /* added to an enum algorithm */
+enum { AS_JWT = 16, AS_HASH = 32 }; /* added to an enum algorithm */
 
 static const struct conf_word algorithms[] = {{"hmac", ALGORITHM_HMAC},
+                                              {"hash", AS_HASH + ALGORITHM_HMAC},
                                               {"rsa", ALGORITHM_RSA},
                                               {"ecdsa", ALGORITHM_ECDSA},
                                               {"ed25519", ALGORITHM_ED25519},
@@ -293,18 +292,20 @@ static const char *set_algorithm(struct conf_target *t, const char *value)
     for (const struct conf_word *w = algorithms; w->word != NULL; w++) {
         if (strcasecmp(w->word, value) == 0) {
             t->endpoint->own.algorithm = (enum algorithm)(w->value % AS_JWT);
-            t->endpoint->own.jwt.on = w->value >= AS_JWT;
+            t->endpoint->own.jwt.on = (w->value & AS_JWT) != 0;
+            t->endpoint->own.unkeyed = (w->value & AS_HASH) != 0;
             return NULL;
         }
     }
-    return "must be hmac, rsa, ecdsa or ed25519; or, for a JWT, HS256, RS256 or ES256";
+    return "must be hmac, hash, rsa, ecdsa or ed25519; or, for a JWT, HS256, RS256 or ES256";
 }
 
 static void show_algorithm(const struct conf_target *t, struct buf *out)
 {
     const struct scheme *own = &t->endpoint->own;
 
-    buf_text(out, conf_word_of(algorithms, (int)own->algorithm + (own->jwt.on ? AS_JWT : 0)));
+    buf_text(out, conf_word_of(algorithms, (int)own->algorithm + (own->jwt.on ? AS_JWT : 0) +
+                                               (own->unkeyed ? AS_HASH : 0)));
 }
 
 static const struct conf_word encodings[] = {
@@ -332,9 +333,10 @@ const struct conf_key conf_hmac_keys[] = {
      .help = "text before the signature, such as sha256="},
     {CONF_ENDPOINT, "algorithm", .of = OF_HMAC, .set = set_algorithm, .show = show_algorithm,
      .words = algorithms,
-     .help = "hmac; rsa, ecdsa or ed25519, with a public key; HS256, RS256 or ES256 for a JWT"},
+     .help = "hmac or hash; rsa, ecdsa or ed25519 (public key); HS256, RS256 or ES256 for a JWT"},
     {CONF_ENDPOINT, "hash", CONF_WORD, IN_ENDPOINT(own.hash), .of = OF_HMAC, .words = hashes,
-     .wrong = "must be sha256, sha1, sha512 or md5", .help = "sha256, sha1, sha512 or md5"},
+     .wrong = "must be sha256, sha1, sha384, sha512 or md5",
+     .help = "sha256, sha1, sha384, sha512 or md5"},
     {CONF_ENDPOINT, "encoding", CONF_WORD, IN_ENDPOINT(own.encoding), .of = OF_HMAC,
      .words = encodings, .wrong = "must be hex, base64 or text", .help = "hex, base64 or text"},
     {CONF_ENDPOINT, "signed", CONF_TEXT, IN_ENDPOINT(own.signed_text), .of = OF_HMAC,

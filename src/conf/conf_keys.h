@@ -182,6 +182,10 @@ const char *conf_add_rule(struct conf_target *t, struct scheme_place *places, co
 const char *conf_add_preset_claim(struct conf_target *target, const char *line, int own_count);
 /* Validates and completes the keys of a JWT, and rejects them for another kind of signature. */
 void conf_check_jwt(struct conf_reader *r, struct conf_endpoint *e);
+/* Rejects a plain hash that could be forged, and notes signature keys that have no effect. */
+void conf_check_custom(struct conf_reader *r, const struct conf_endpoint *e);
+/* Notes a reply that is not sent as its author expects. */
+void conf_check_reply(struct conf_reader *r, const struct conf_endpoint *e);
 /* Checks that an endpoint of Apple or Google Play names its app, and sets its protocol. */
 void conf_check_app_store(struct conf_reader *r, struct conf_endpoint *e);
 /* Derives the settings that an endpoint leaves out from what is known about its provider. */

@@ -18,7 +18,7 @@ function end_line(    at, key, value) {
     at = index(line, " = ")
     key = substr(line, 1, at - 1)
     value = substr(line, at + 3)
-    if (key ~ /^(title|payments|evidence|time_source|object_time|setup|note|prompt|success_text|cloudevents|sometimes_unsigned|companions|renew|spellings|signature_list|ignores_age)$/) {
+    if (key ~ /^(title|payments|evidence|time_source|object_time|setup|note|not_signed|prompt|success_text|cloudevents|sometimes_unsigned|companions|renew|spellings|signature_list|ignores_age)$/) {
         if (key in row)
             fail(key " is given twice")
         row[key] = value
@@ -57,6 +57,7 @@ function end_file(    name) {
     print "     .time_source = " quoted(row["time_source"]) ","
     print "     .object_time = " quoted(row["object_time"]) ","
     print "     .setup = " quoted(row["setup"]) ", .note = " quoted(row["note"]) ","
+    print "     .not_signed = " quoted(row["not_signed"]) ","
     print "     .prompt = " quoted(row["prompt"]) ","
     print "     .success_text = " quoted(row["success_text"]) ","
     print "     .companions = " quoted(row["companions"]) ", .renew = " quoted(row["renew"]) ","

@@ -117,35 +117,9 @@ static enum status set_member(struct json_object *parent, const char *path,
     return rest == NULL ? ST_OK : set_member(child, rest, o);
 }
 
-static bool field_is_named(const char *field, const char *name)
-{
-    const char *end = field + strcspn(field, "=&");
-
-    while (field < end && *name != '\0') {
-        if (form_decode_byte(&field, end) != *name++)
-            return false;
-    }
-    return field == end && *name == '\0';
-}
-
-/* Removes the fields of that name, and appends the new one. */
 static enum status set_field(struct buf *form, const struct override *o)
 {
-    struct buf out;
-
-    buf_init(&out, form->cap);
-    for (const char *field = form->data; *field != '\0';) {
-        size_t len = strcspn(field, "&");
-
-        if (!field_is_named(field, o->path))
-            buf_format(&out, "%.*s&", (int)len, field);
-        field += len + (field[len] != '\0');
-    }
-    form_escape(o->path, &out);
-    buf_text(&out, "=");
-    form_escape(o->value, &out);
-    buf_release(form);
-    *form = out;
+    form_set(form, o->path, o->value);
     return buf_status(form, ST_NOMEM);
 }
 

@@ -82,7 +82,8 @@ void sample_fill(struct json_object *event, const struct scheme_place *places, c
     fill_except(event, places, value, NULL);
 }
 
-enum status sample_add_secret(const struct scheme_signing *signing, struct buf *out)
+enum status sample_add_credential(const struct scheme_signing *signing, const struct buf *token,
+                                  struct buf *out)
 {
     const struct scheme *scheme = signing->policy->scheme;
     const char *path = scheme->each == NULL ? NULL : elements_signature_path(scheme);
@@ -91,25 +92,33 @@ enum status sample_add_secret(const struct scheme_signing *signing, struct buf *
     struct json_object *body = signing->len == 0 ? NULL : json_tokener_parse(text + mark);
     struct json_object *list =
         path == NULL || scheme->each[4] != ':' ? body : field_walk(body, scheme->each + 5);
-    struct buf token;
 
     if (body == NULL)
         return ST_JSON;
-    buf_init_secret(&token, 2 * SCHEME_SECRET_MAX);
-    scheme_token(signing, &token);
-    if (buf_failed(&token))
+    if (buf_failed(token))
         buf_starve(out);
     else if (path == NULL || !json_object_is_type(list, json_type_array))
-        fill_member(body, scheme->signature + strlen("body:"), token.data);
+        fill_member(body, scheme->signature + strlen("body:"), token->data);
     else
         for (size_t i = 0; i < json_object_array_length(list); i++)
-            fill_member(json_object_array_get_idx(list, i), path, token.data);
+            fill_member(json_object_array_get_idx(list, i), path, token->data);
     buf_add(out, signing->body, mark);
     buf_text(out, json_object_to_json_string_ext(body, JSON_C_TO_STRING_PLAIN |
                                                            JSON_C_TO_STRING_NOSLASHESCAPE));
-    buf_wipe(&token);
     json_object_put(body);
     return buf_status(out, ST_NOMEM);
+}
+
+enum status sample_add_secret(const struct scheme_signing *signing, struct buf *out)
+{
+    enum status status;
+    struct buf token;
+
+    buf_init_secret(&token, 2 * SCHEME_SECRET_MAX);
+    scheme_token(signing, &token);
+    status = sample_add_credential(signing, &token, out);
+    buf_wipe(&token);
+    return status;
 }
 
 /* Nests a value at a path such as data.events. */
@@ -260,7 +269,10 @@ static enum status complete_event(const struct sample_event *e, struct buf *body
     buf_release(body);
     if (event == NULL)
         return ST_NOMEM;
-    if (is_object) {
+    if (e->scheme->gateway != NULL) { /* its id includes amounts, so the sample has {id} */
+        if (strstr(first_place(e->scheme->type, e->type), "is:") == NULL)
+            sample_fill(event, e->scheme->type, e->type);
+    } else if (is_object) {
         if (strncmp(id_place, "content", 7) != 0) /* its members are data, not ids */
             fill_except(event, scheme_sent_id(e->scheme), e->id, e->time_place);
         sample_fill(event, e->scheme->type, e->type);

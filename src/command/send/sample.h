@@ -53,6 +53,10 @@ void sample_fill(struct json_object *event, const struct scheme_place *places, c
  * ST_JSON, ST_NOMEM. */
 enum status sample_add_secret(const struct scheme_signing *signing, struct buf *out) MUST_CHECK;
 
+/* The same for any text at the signature's place. */
+enum status sample_add_credential(const struct scheme_signing *signing, const struct buf *token,
+                                  struct buf *out) MUST_CHECK;
+
 /* Returns the body in which the provider sends an event: the event itself, or a list of one.
  * Takes ownership of the event. */
 struct json_object *sample_wrap(const struct scheme *scheme, struct json_object *event) MUST_CHECK;

@@ -39,6 +39,9 @@ static enum status print_headers(const struct command *c, struct signer *signer,
     struct buf url, headers;
     enum status status;
 
+    if (scheme_can_sign_body(&signer->policy))
+        return cmd_fail(
+            ST_USAGE, "this provider's signature is in the body: use hookonce send, which adds it");
     if (scheme_reads_body(signer->policy.scheme))
         return cmd_fail(ST_USAGE, "this provider has no signature, and sends the secret in the "
                                   "body: use hookonce send, which adds it");

@@ -74,29 +74,9 @@ static void replace_binary(struct member *m)
     jsonquote(m->text.data, m->text.len, &m->replacement);
 }
 
-/* Decodes either alphabet of base64, with or without padding and line breaks. */
-static bool read_base64(const struct buf *text, struct buf *bytes)
-{
-    struct buf url;
-    bool valid;
-
-    buf_init(&url, INT_MAX);
-    for (const char *c = text->data; c < text->data + text->len; c++) {
-        if (*c != '\r' && *c != '\n')
-            buf_add(&url, *c == '+' ? "-" : *c == '/' ? "_" : c, 1);
-    }
-    for (int padding = 0; padding < 2 && url.len > 0 && url.data[url.len - 1] == '='; padding++)
-        url.len--;
-    if (buf_failed(&url))
-        buf_starve(bytes);
-    valid = url.len > 0 && decode_base64url(url.data, url.len, bytes);
-    buf_release(&url);
-    return valid;
-}
-
 static enum status decode_base64(struct member *m)
 {
-    if (m->text.len == 0 || !read_base64(&m->text, &m->content))
+    if (m->text.len == 0 || !decode_any_base64(m->text.data, m->text.len, &m->content))
         return ST_OK;
     if (is_structure(m, &m->content))
         buf_add(&m->replacement, m->content.data, m->content.len);

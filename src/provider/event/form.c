@@ -165,3 +165,35 @@ void form_escape(const char *text, struct buf *out)
 {
     encode_percent(text, ENCODE_UNRESERVED, out);
 }
+
+static bool field_is_named(const char *field, const char *name)
+{
+    const char *end = field + strcspn(field, "=&");
+
+    while (field < end && *name != '\0') {
+        if (form_decode_byte(&field, end) != *name++)
+            return false;
+    }
+    return field == end && *name == '\0';
+}
+
+void form_set(struct buf *form, const char *name, const char *value)
+{
+    struct buf out;
+
+    if (buf_failed(form))
+        return;
+    buf_init(&out, form->cap);
+    for (const char *field = form->len > 0 ? form->data : ""; *field != '\0';) {
+        size_t len = strcspn(field, "&");
+
+        if (!field_is_named(field, name))
+            buf_format(&out, "%.*s&", (int)len, field);
+        field += len + (field[len] != '\0');
+    }
+    form_escape(name, &out);
+    buf_text(&out, "=");
+    form_escape(value, &out);
+    buf_release(form);
+    *form = out;
+}

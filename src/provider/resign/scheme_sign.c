@@ -63,19 +63,21 @@ enum status scheme_mac(const struct scheme_policy *policy, int n, const struct d
     return status;
 }
 
-/* Computes the plain digest of a text that contains the secret. */
-static enum status digest_parts(enum digest_hash hash, const struct digest_part *parts,
-                                size_t count, unsigned char digest[DIGEST_MAX])
+static void encode_signature(const struct scheme_signing *s, const unsigned char *mac, size_t len,
+                             struct buf *out)
 {
-    enum status status;
-    struct buf text;
+    const struct gateway *gateway = s->policy->scheme->gateway;
+    const bool upper = s->upper || (gateway != NULL && gateway->upper);
+    size_t at = out->len;
 
-    buf_init_secret(&text, SIZE_MAX - 1);
-    for (size_t i = 0; i < count; i++)
-        buf_add(&text, parts[i].data, parts[i].len);
-    status = buf_failed(&text) ? ST_NOMEM : digest_plain(hash, text.data, text.len, digest);
-    buf_wipe(&text);
-    return status;
+    if (gateway != NULL && gateway->url_safe) {
+        encode_base64url(mac, len, out);
+        buf_text(out, len == digest_len(DIGEST_SHA256) ? "=" : ""); /* Redsys pads in version 1 */
+    } else {
+        encode(s->policy->scheme->encoding, mac, len, out);
+    }
+    for (; upper && at < out->len; at++)
+        out->data[at] = (char)toupper((unsigned char)out->data[at]);
 }
 
 /* Appends the signature by the n-th secret, with the prefix. */
@@ -83,23 +85,23 @@ static enum status sign_with(const struct scheme_signing *s, struct scheme_conte
                              struct buf *lines)
 {
     const struct scheme *scheme = s->policy->scheme;
-    struct digest_part parts[CONTENT_PARTS];
-    unsigned char mac[DIGEST_MAX];
-    enum status status;
-    size_t at, count;
+    const char *secret = s->policy->secrets.of[n].text;
+    unsigned char room[SCHEME_SECRET_MAX], mac[DIGEST_MAX];
+    size_t len;
+    const unsigned char *key = scheme_key_of(ALGORITHM_HMAC, scheme_key_form(s->policy, scheme),
+                                             secret, s->policy->secrets.of[n].len, room, &len);
+    enum status status = ST_INTERNAL;
 
-    content->secret = s->policy->secrets.of[n].text;
-    count = content_parts(scheme, content, 0, parts);
-    status = scheme->unkeyed ? digest_parts(scheme->hash, parts, count, mac)
-                             : scheme_mac(s->policy, n, parts, count, mac);
+    if (key != NULL && scheme->algorithm == ALGORITHM_HMAC)
+        status = content_secret(content, scheme, secret);
+    if (status == ST_OK)
+        status = content_mac(scheme, content, 0, key, len, mac);
+    explicit_bzero(room, sizeof(room));
     if (status != ST_OK)
         return status;
     mac[0] ^= s->forged;
     buf_text(lines, scheme->prefix);
-    at = lines->len;
-    encode(scheme->encoding, mac, digest_len(scheme->hash), lines);
-    for (; s->upper && at < lines->len; at++)
-        lines->data[at] = (char)toupper((unsigned char)lines->data[at]);
+    encode_signature(s, mac, digest_len(content->hash), lines);
     return ST_OK;
 }
 
@@ -142,8 +144,11 @@ static enum status sign_content(const struct scheme_signing *s, struct scheme_co
 {
     const char *label = scheme_time_element(s->policy->scheme), *at = s->layout, *next;
     char usual[sizeof(LAYOUT_TIME ", " LAYOUT_SIGNATURE)] = LAYOUT_SIGNATURE;
-    enum status status = ST_OK;
+    enum status status;
 
+    if (at == NULL && s->policy->scheme->gateway != NULL)
+        at = s->policy->scheme->gateway->layout;
+    status = content_open(content, s->policy->scheme, NULL, at, NULL);
     if (at == NULL && label != NULL)
         snprintf(usual, sizeof(usual), LAYOUT_TIME "%c%s" LAYOUT_SIGNATURE,
                  s->policy->scheme->separator, s->spaced ? " " : "");
@@ -273,9 +278,9 @@ static enum status add_headers(const struct scheme_signing *s, struct scheme_con
         scheme_token(s, &credential);
     else if (scheme->jwt.on)
         status = jwt_scheme_sign(s, &credential);
-    else
+    else if (!scheme_can_sign_body(s->policy))
         status = sign_content(s, content, &credential);
-    if (status == ST_OK)
+    if (status == ST_OK && !scheme_can_sign_body(s->policy))
         status = buf_failed(&credential) ? ST_NOMEM
                                          : put_credential(scheme, credential.data, url, lines);
     buf_wipe(&credential);
@@ -325,6 +330,45 @@ enum status scheme_sign(const struct scheme_signing *s, struct buf *url, struct 
     buf_release(&stamp);
     buf_release(&id);
     return status;
+}
+
+enum status scheme_sign_body(const struct scheme_signing *s, struct buf *signature,
+                             char detail[SCHEME_DETAIL_MAX])
+{
+    const struct scheme *scheme = s->policy->scheme;
+    struct unverified opened = {.body.json = NULL};
+    struct scheme_content content;
+    enum status status;
+
+    content_init(&content, s->body, s->len);
+    status =
+        unverified_open(scheme, s->form ? FORM_MEDIA_TYPE : NULL, content.body, s->len, &opened);
+    if (status == ST_OK)
+        status = content_open(&content, scheme, &opened.body, "", detail);
+    if (status == ST_OK)
+        status = content_url(&content, s->policy, NULL);
+    if (status == ST_OK)
+        status = content_places(&content, scheme, NULL, &opened.body);
+    if (status == ST_OK)
+        status = sign_with(s, &content, 0, signature);
+    content_release(&content);
+    unverified_release(&opened);
+    return status == ST_OK ? buf_status(signature, ST_NOMEM) : status;
+}
+
+bool scheme_can_sign_body(const struct scheme_policy *policy)
+{
+    const struct scheme *s = policy->scheme;
+
+    return (s->unkeyed || s->gateway != NULL) && s->algorithm == ALGORITHM_HMAC &&
+           !scheme_sends_secret(s) && place_of(s->signature, "body:") != NULL && s->each == NULL &&
+           s->timestamp == NULL && s->id_header == NULL && !scheme_signs(s, "{header:") &&
+           !scheme_signs(s, "{query:");
+}
+
+bool scheme_can_test(const struct scheme_policy *policy)
+{
+    return scheme_can_sign(policy) || scheme_can_sign_body(policy);
 }
 
 bool scheme_can_sign(const struct scheme_policy *policy)

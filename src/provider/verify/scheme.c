@@ -33,21 +33,34 @@ struct verified {
     struct elements_kept kept;
 };
 
-/* Compares one HMAC with every signature, in constant time. */
-static enum status match_hmac(const struct scheme *scheme, const struct digest_part *parts,
-                              size_t count, const struct signature *signature,
-                              const unsigned char *key, size_t key_len)
+/* Compares one HMAC or plain hash with every signature, in constant time. */
+static enum status match_mac(const struct scheme *scheme, const struct scheme_content *content,
+                             int url, const struct signature *signature, const unsigned char *key,
+                             size_t key_len)
 {
+    const size_t len = digest_len(content->hash);
     unsigned char want[DIGEST_MAX];
-    enum status status = ST_INTERNAL;
+    enum status status = content_mac(scheme, content, url, key, key_len, want);
+    bool matches = false;
 
-    if (digest_hmac(scheme->hash, key, key_len, parts, count, want) == ST_OK)
-        status = ST_SIG_FORGED;
-    for (int i = 0; i < signature->count && status != ST_INTERNAL; i++) {
-        if (digest_equal(want, signature->of[i].bytes, digest_len(scheme->hash)))
-            status = ST_OK;
-    }
+    for (int i = 0; i < signature->count && status == ST_OK; i++)
+        matches |= signature->of[i].len == len && digest_equal(want, signature->of[i].bytes, len);
     explicit_bzero(want, sizeof(want));
+    return status == ST_OK && !matches ? ST_SIG_FORGED : status;
+}
+
+static enum status match_public_key(const struct scheme *scheme,
+                                    const struct scheme_content *content, int url,
+                                    const struct signature *signature, const unsigned char *key,
+                                    size_t key_len)
+{
+    struct digest_part parts[CONTENT_PARTS];
+    const size_t count = content_parts(scheme, content, url, parts);
+    enum status status = ST_SIG_FORGED;
+
+    for (int i = 0; i < signature->count && status == ST_SIG_FORGED; i++)
+        status = pubkey_verify(scheme->algorithm, scheme->hash, key, key_len, parts, count,
+                               signature->of[i].bytes, signature->of[i].len);
     return status;
 }
 
@@ -56,20 +69,12 @@ static enum status match_key(const struct scheme *scheme, const struct scheme_co
                              const struct signature *signature, const unsigned char *key,
                              size_t key_len)
 {
-    struct digest_part parts[CONTENT_PARTS];
     enum status status = ST_SIG_FORGED;
-    size_t count;
 
-    for (int url = 0; url < content->urls && status == ST_SIG_FORGED; url++) {
-        count = content_parts(scheme, content, url, parts);
-        if (scheme->algorithm == ALGORITHM_HMAC)
-            status = match_hmac(scheme, parts, count, signature, key, key_len);
-        for (int i = 0;
-             scheme->algorithm != ALGORITHM_HMAC && i < signature->count && status == ST_SIG_FORGED;
-             i++)
-            status = pubkey_verify(scheme->algorithm, scheme->hash, key, key_len, parts, count,
-                                   signature->of[i].bytes, signature->of[i].len);
-    }
+    for (int url = 0; url < content->urls && status == ST_SIG_FORGED; url++)
+        status = scheme->algorithm == ALGORITHM_HMAC
+                     ? match_mac(scheme, content, url, signature, key, key_len)
+                     : match_public_key(scheme, content, url, signature, key, key_len);
     return status;
 }
 
@@ -88,12 +93,13 @@ static enum status match_secrets(const struct scheme_policy *policy, enum scheme
     for (int s = 0; s < secrets->count && status == ST_SIG_FORGED; s++) {
         if (!scheme_key_fits(policy->scheme, scheme, secrets->of[s].text, secrets->of[s].len))
             continue;
-        content->secret = secrets->of[s].text;
         len = certificate->len;
         key = len > 0 ? (const unsigned char *)certificate->data
                       : scheme_key_of(scheme->algorithm, variant, secrets->of[s].text,
                                       secrets->of[s].len, room, &len);
         if (key != NULL)
+            status = content_secret(content, scheme, secrets->of[s].text);
+        if (status == ST_OK)
             status = match_key(scheme, content, signature, key, len);
         *position = status == ST_OK ? s + 1 : 0;
     }
@@ -229,6 +235,8 @@ static enum status check_signatures(const struct scheme_policy *policy, const st
         facts->claimed_time = signature.time;
     content->time = signature.t;
     content->time_len = signature.t_len;
+    if (status == ST_OK)
+        status = content_open(content, scheme, places, found, facts->detail);
     if (status == ST_OK)
         status = content_read(content, policy, scheme, request, places);
     buf_init(&certificate, PUBKEY_MAX);
@@ -460,7 +468,7 @@ static enum status verify_variant(const struct scheme_policy *policy, const stru
     struct unverified opened = {.body.json = NULL};
     enum status status = ST_OK;
 
-    if (scheme_reads_body(scheme))
+    if (scheme_reads_body(scheme) || scheme->gateway != NULL)
         status = unverified_open(scheme, form_type(policy->scheme, scheme, request, text), text,
                                  body->len, &opened);
     if (status == ST_OK && scheme->protocol == PROTOCOL_SNS)

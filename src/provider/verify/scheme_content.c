@@ -5,6 +5,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -12,9 +13,9 @@
 enum { URL_MAX = 8192 };
 
 /* The placeholders of signed_text, apart from places. */
-static const char *const names[] = {"{time}", "{id}",     "{url}",  "{form}",
-                                    "{body}", "{secret}", "{crc32}"};
-enum { TIME, ID, URL, FORM, BODY, SECRET, CRC32 };
+static const char *const names[] = {"{time}", "{id}",     "{url}",   "{form}",
+                                    "{body}", "{secret}", "{crc32}", GATEWAY_PART};
+enum { TIME, ID, URL, FORM, BODY, SECRET, CRC32, GATEWAY };
 
 void content_init(struct scheme_content *content, const void *body, size_t len)
 {
@@ -38,6 +39,49 @@ void content_release(struct scheme_content *content)
         buf_release(&content->url[i]);
     for (int i = 0; i < CONTENT_PLACES; i++)
         buf_release(&content->placed[i]);
+    notification_release(&content->notification);
+    buf_wipe(&content->gateway_text);
+    buf_wipe(&content->gateway_key);
+}
+
+enum status content_open(struct scheme_content *content, const struct scheme *scheme,
+                         const struct place_body *body, const char *header,
+                         char detail[SCHEME_DETAIL_MAX])
+{
+    const struct gateway *gateway = scheme->gateway;
+    enum status status = ST_OK;
+
+    content->hash = scheme->hash;
+    if (gateway == NULL)
+        return ST_OK;
+    if (body != NULL)
+        status = notification_read(gateway, body, &content->notification, detail);
+    else if (gateway->layout == NULL) /* its signature was moved out of the body */
+        status = ST_SIG_MALFORMED;
+    if (status == ST_OK && gateway->hash != NULL)
+        content->hash = gateway->hash(&content->notification, header);
+    return status;
+}
+
+enum status content_secret(struct scheme_content *content, const struct scheme *scheme,
+                           const char *secret)
+{
+    const struct gateway *gateway = scheme->gateway;
+    struct buf *text = &content->gateway_text, *key = &content->gateway_key;
+    enum status status = ST_OK;
+
+    content->secret = secret;
+    if (gateway == NULL)
+        return ST_OK;
+    buf_wipe(text);
+    buf_wipe(key);
+    buf_init_secret(text, INT_MAX);
+    buf_init_secret(key, INT_MAX);
+    if (gateway->write != NULL)
+        gateway->write(&content->notification, secret, text);
+    if (gateway->derive_key != NULL)
+        status = gateway->derive_key(&content->notification, secret, key);
+    return buf_failed(text) || buf_failed(key) ? ST_NOMEM : status;
 }
 
 /* Returns where a URL's host begins. *user: where the user and password before the host begin. */
@@ -265,6 +309,13 @@ bool content_lowercase(struct scheme_content *content)
     return changed;
 }
 
+/* Returns whether a value may extend a plain hash, which needs no secret. The extension begins
+ * with the hash's padding, which contains NULs. */
+static bool may_extend(const struct scheme *scheme, const struct buf *value)
+{
+    return scheme->unkeyed && value->len > 0 && memchr(value->data, '\0', value->len) != NULL;
+}
+
 enum status content_places(struct scheme_content *content, const struct scheme *scheme,
                            const struct http_request *request, const struct place_body *body)
 {
@@ -279,7 +330,8 @@ enum status content_places(struct scheme_content *content, const struct scheme *
             continue;
         snprintf(where, sizeof(where), "%.*s", (int)len - 2, text + 1);
         got = read_place(content, n, where, request, body);
-        if (got == FIELD_BAD || (got == FIELD_NONE && scheme->certificate != NULL))
+        if (got == FIELD_BAD || (got == FIELD_NONE && scheme->certificate != NULL) ||
+            may_extend(scheme, &content->placed[n]))
             return ST_SIG_MALFORMED;
         if (buf_failed(&content->placed[n++]))
             return ST_NOMEM;
@@ -328,7 +380,7 @@ enum status content_read(struct scheme_content *content, const struct scheme_pol
 /* Returns the index of the part at the beginning of a text; -1: none. */
 static int part_at(const char *text)
 {
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+    for (size_t i = 0; *text == '{' && i < ARRAY_LEN(names); i++) {
         if (strncmp(text, names[i], strlen(names[i])) == 0)
             return (int)i;
     }
@@ -349,6 +401,8 @@ static struct digest_part part_value(const struct scheme_content *content, int p
     case SECRET:
         return (struct digest_part){content->secret,
                                     content->secret == NULL ? 0 : strlen(content->secret)};
+    case GATEWAY:
+        return (struct digest_part){content->gateway_text.data, content->gateway_text.len};
     case CRC32:
         return (struct digest_part){content->crc32, strlen(content->crc32)};
     default:
@@ -381,6 +435,27 @@ size_t content_parts(const struct scheme *scheme, const struct scheme_content *c
     return count;
 }
 
+enum status content_mac(const struct scheme *scheme, const struct scheme_content *content, int url,
+                        const void *key, size_t key_len, unsigned char mac[DIGEST_MAX])
+{
+    const struct buf *derived = &content->gateway_key;
+    struct digest_part parts[CONTENT_PARTS];
+    const size_t count = content_parts(scheme, content, url, parts);
+    enum status status;
+    struct buf text;
+
+    if (derived->len > 0)
+        return digest_hmac(content->hash, derived->data, derived->len, parts, count, mac);
+    if (!scheme->unkeyed)
+        return digest_hmac(content->hash, key, key_len, parts, count, mac);
+    buf_init_secret(&text, SIZE_MAX - 1);
+    for (size_t i = 0; i < count; i++)
+        buf_add(&text, parts[i].data, parts[i].len);
+    status = buf_failed(&text) ? ST_NOMEM : digest_plain(content->hash, text.data, text.len, mac);
+    buf_wipe(&text);
+    return status;
+}
+
 bool scheme_content_known(const char *text)
 {
     bool body = false;
@@ -394,7 +469,7 @@ bool scheme_content_known(const char *text)
         places += part < 0 && len > 0;
         if ((len == 0 && *text == '{') || len > SCHEME_PLACE_MAX)
             return false;
-        body = body || part == BODY || part == FORM || part == CRC32;
+        body = body || part == BODY || part == FORM || part == CRC32 || part == GATEWAY;
         if (len == 0)
             len = strcspn(text, "{");
     }

@@ -5,6 +5,7 @@
 #define HOOKONCE_SCHEME_CONTENT_H
 
 #include "provider/event/place.h"
+#include "provider/protocols/notification.h"
 #include "provider/scheme.h"
 
 #define CONTENT_PARTS  32
@@ -25,10 +26,23 @@ struct scheme_content {
     int urls;                          /* at least one; a URL may be empty */
     struct buf placed[CONTENT_PLACES]; /* the texts at the places in signed_text, in order */
     bool may_lowercase[CONTENT_PLACES];
+    enum digest_hash hash;                /* set by content_open */
+    struct notification notification;     /* only for a gateway, as are the next two */
+    struct buf gateway_text, gateway_key; /* for the secret that is being tried */
 };
 
 void content_init(struct scheme_content *content, const void *body, size_t len);
 void content_release(struct scheme_content *content);
+
+/* Chooses the hash, and reads a gateway's notification; statuses as for notification_read. header:
+ * the signature's header, or its layout. body is NULL when signing a gateway's header. */
+enum status content_open(struct scheme_content *content, const struct scheme *scheme,
+                         const struct place_body *body, const char *header,
+                         char detail[SCHEME_DETAIL_MAX]) MUST_CHECK;
+/* Fills in what depends on the secret. ST_SIG_FORGED: the secret does not fit. ST_NOMEM,
+ * ST_INTERNAL. */
+enum status content_secret(struct scheme_content *content, const struct scheme *scheme,
+                           const char *secret) MUST_CHECK;
 
 /* Fills in {url} from the policy. With url_varies, adds the request's query string and makes each
  * form of the URL that the provider may have signed. */
@@ -59,6 +73,11 @@ bool content_lowercase(struct scheme_content *content) MUST_CHECK;
  * form of the URL to use. */
 size_t content_parts(const struct scheme *scheme, const struct scheme_content *content, int url,
                      struct digest_part parts[CONTENT_PARTS]);
+
+/* Writes the HMAC or plain hash of the signed text, for content->hash. url: as above. ST_NOMEM,
+ * ST_INTERNAL. */
+enum status content_mac(const struct scheme *scheme, const struct scheme_content *content, int url,
+                        const void *key, size_t key_len, unsigned char mac[DIGEST_MAX]) MUST_CHECK;
 
 /* Writes the HMAC of the parts by the n-th secret, counted from 0. */
 enum status scheme_mac(const struct scheme_policy *policy, int n, const struct digest_part *parts,

@@ -3,6 +3,7 @@
 #include "common/keyfile.h"
 #include "common/pem.h"
 #include "provider/credential.h"
+#include "provider/gateway.h"
 #include "provider/protocol.h"
 
 #include <string.h>
@@ -189,6 +190,8 @@ static const char *check_key(const struct scheme_policy *policy, const char *sec
     const unsigned char *made;
     size_t made_len;
 
+    if (policy->scheme->gateway != NULL && policy->scheme->gateway->check_secret != NULL)
+        return policy->scheme->gateway->check_secret(secret, len);
     if (policy->scheme->protocol == PROTOCOL_SNS)
         return sns_check_topic(secret, len);
     if (policy->scheme->jwt.on && policy->scheme->algorithm != ALGORITHM_HMAC)

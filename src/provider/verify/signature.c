@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "provider/event/place.h"
+#include "provider/gateway.h"
 
 #include <string.h>
 
@@ -41,6 +42,33 @@ static bool has_prefix(const char *text, size_t len, const char *prefix)
     return prefix != NULL && len >= strlen(prefix) && memcmp(text, prefix, strlen(prefix)) == 0;
 }
 
+static bool decode_url_safe(const char *text, size_t len, unsigned char *bytes, size_t *got)
+{
+    struct buf decoded;
+    bool valid;
+
+    buf_init(&decoded, PUBKEY_SIGNATURE_MAX);
+    valid = decode_any_base64(text, len, &decoded);
+    if (valid)
+        memcpy(bytes, decoded.data, decoded.len);
+    *got = decoded.len;
+    buf_release(&decoded);
+    return valid;
+}
+
+static bool decode_signature(const struct scheme *scheme, const char *text, size_t len,
+                             unsigned char *bytes, size_t *got)
+{
+    const struct gateway *gateway = scheme->gateway;
+    const bool any_len =
+        scheme->algorithm != ALGORITHM_HMAC || (gateway != NULL && gateway->hash != NULL);
+    const bool valid = gateway != NULL && gateway->url_safe
+                           ? decode_url_safe(text, len, bytes, got)
+                           : decode(scheme->encoding, text, len, bytes, PUBKEY_SIGNATURE_MAX, got);
+
+    return valid && (any_len || *got == digest_len(scheme->hash));
+}
+
 /* Parses one element of the header. Unknown elements and undecodable signatures are skipped,
  * because another element may hold a valid signature. */
 static enum status take_element(const struct scheme *scheme, const char *text, size_t len,
@@ -56,9 +84,8 @@ static enum status take_element(const struct scheme *scheme, const char *text, s
     if (signature->count == SIGNATURES_MAX)
         return ST_SIG_MALFORMED;
     got = &signature->of[signature->count].len;
-    if (decode(scheme->encoding, text + prefix, len - prefix, signature->of[signature->count].bytes,
-               PUBKEY_SIGNATURE_MAX, got) &&
-        (scheme->algorithm != ALGORITHM_HMAC || *got == digest_len(scheme->hash)))
+    if (decode_signature(scheme, text + prefix, len - prefix, signature->of[signature->count].bytes,
+                         got))
         signature->count++;
     return ST_OK;
 }

@@ -74,7 +74,7 @@ bool test_mark_valid(const struct scheme_policy *policy, const struct http_reque
     unsigned char given[MAC_LEN], mac[DIGEST_MAX];
     int64_t time;
 
-    if (value == NULL || !scheme_can_sign(policy) || !parse_fresh(value, &time, given))
+    if (value == NULL || !scheme_can_test(policy) || !parse_fresh(value, &time, given))
         return false;
     for (int i = 0; i < policy->secrets.count; i++) {
         const char *secret = mark_secret(policy, i);

@@ -28,5 +28,5 @@ class SecretPlaceholder(Shape):
     def test_in_signed_it_is_part_of_an_hmac(self):
         """config warns that this is no plain hash."""
         responder, body = self.start(ENDPOINT + "signed = {secret}{body}\n"), b'{"id": "1"}'
-        self.assertRegex(self.operator("config").stdout, "# line 9: signed has {secret}.* plain hash .* not supported.* end path with /{secret}")
+        self.assertRegex(self.operator("config").stdout, "# line 9: signed has {secret}.* plain hash .* add algorithm = hash")
         self.assertAnswer(self.send(responder, "/t", body, {"HTTP_X_SIGN": mac(SECRET, SECRET.encode() + body).hex()}), 200, "ignored")

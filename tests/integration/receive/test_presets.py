@@ -11,6 +11,7 @@ import threading
 import time
 import urllib.parse
 
+import gateways
 import hook
 import sns
 from presets import FETCHES_KEYS, PUBLIC, ROWS, SECRETS, WHSEC, b64, pair, run, secret_of, section
@@ -166,7 +167,7 @@ class Commands(hook.Case):
         shipped = {"github", "gitlab", "lemonsqueezy", "paddle", "paypal", "razorpay", "shopify", "slack",
                    "square", "standard-webhooks", "stripe", "twilio", "woocommerce", "mollie-classic", "sns", "plaid",
                    "apple", "google-play", "wix"}
-        self.assertEqual(set(rows) - shipped, set(ROWS))
+        self.assertEqual(set(rows) - shipped, {*ROWS, *gateways.PAYMENTS})
         for name, row in rows.items():
             with self.subTest(name):
                 self.assertTrue(all(row[member] for member in ("title", "setup", "wants")))
@@ -192,6 +193,8 @@ class Commands(hook.Case):
         conf.write("database = %s\n" % self.db.url)
         for row in rows:
             secret = secret_of(row["provider"]) if row["provider"] in {*PUBLIC, *FETCHES_KEYS, "adyen"} else {"sns": sns.TOPIC, "wix": secret_of("wise")}.get(row["provider"], WHSEC)
+            if row["provider"] in gateways.PAYMENTS:
+                secret = gateways.secret_of(row["provider"])
             conf.write(row["section"].replace("file:/etc/hookonce.%s.secret" % row["provider"], secret))
             if "api_key" in row["section"] or row["provider"] in FETCHES_KEYS:
                 conf.write("api = http://127.0.0.1:%d\n" % hook.free_port())  # never the real API
@@ -246,7 +249,7 @@ class Commands(hook.Case):
             self.env = hook.environment(HOOKONCE_CONF=self.sections(rows[at:at + AT_ONCE]))
             responder = self.responder()
             url = self.gateway(responder)
-            names = [row["provider"] for row in rows[at:at + AT_ONCE] if row["provider"] not in {*PUBLIC, *INSIDE, *FETCHES_KEYS, "apple", "paypal", "sns", "wix"}]
+            names = [row["provider"] for row in rows[at:at + AT_ONCE] if row["provider"] not in {*PUBLIC, *INSIDE, *FETCHES_KEYS, "alipay", "apple", "paypal", "sns", "wix"}]
             samples = [(name, n, kind) for name in names for n, kind in enumerate(run("trigger", name)[1].splitlines()[:most])]
             for _ in range(2):
                 second = int(time.time())

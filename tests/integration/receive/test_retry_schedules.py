@@ -8,6 +8,7 @@ import pathlib
 import re
 
 import every_sender
+import gateways
 import hook
 import presets
 import simulated_time
@@ -48,6 +49,7 @@ class RetrySchedules(every_sender.Case):
         super().setUp()
         self.presets = {row["provider"]: row for row in json.loads(presets.run("providers", "--json")[1])}
         self.senders = list({s.provider: s for s in reversed(self.senders) if s.provider in self.presets}.values())
+        self.senders += map(every_sender.gateway_sender, gateways.PAYMENTS)
         self.spool = pathlib.Path(hook.tempfile.mkdtemp(prefix="spool", dir="/var/tmp"))
         self.addCleanup(hook.shutil.rmtree, self.spool)
 

@@ -8,6 +8,7 @@ import zlib
 
 import app_stores
 import chains
+import gateways
 import hook
 import mollie
 import presets
@@ -28,6 +29,11 @@ def preset_sender(name):
         query = urllib.parse.urlencode({k[1:]: v for k, v in given.items() if k[0] == "?"})
         return {**variables, "QUERY_STRING": query, "CONTENT_TYPE": given.get("=type", "application/json")}, given.get("=body", body)
     return Sender(name, name, presets.section(name, more="spool = on\n" * (name == "supabase")), presets.ROWS[name][1], sign)
+
+
+def gateway_sender(name):
+    """Case leaves these out, because a gateway cannot send arbitrary JSON."""
+    return Sender(name, name, gateways.section(name), gateways.payment(name, "{tag}"), lambda body, tag: gateways.sign(name, json.loads(body)))
 
 
 def plaid_sender():
@@ -99,9 +105,9 @@ class Case(scheme_case.Shape):
                          for name, provider, signs, _, secret, _, _ in senders.ROWS]
         self.senders += self.app_stores()
         names = {sender.provider for sender in self.senders}
-        self.assertEqual({row["provider"] for row in json.loads(presets.run("providers", "--json")[1])} - names, set())
+        self.assertEqual({row["provider"] for row in json.loads(presets.run("providers", "--json")[1])} - names, set(gateways.PAYMENTS))
         self.db.sql(self.HANDLER)
-        self.db.sql("INSERT INTO webhook_handlers VALUES " + ", ".join("('%s', '*', 'effect(jsonb,jsonb)')" % name for name in names | {"acme"}))
+        self.db.sql("INSERT INTO webhook_handlers VALUES " + ", ".join("('%s', '*', 'effect(jsonb,jsonb)')" % name for name in {*names, *gateways.PAYMENTS, "acme"}))
         self.outcomes = collections.Counter()
 
     def allow_connections(self, allow):

@@ -55,6 +55,8 @@ APP_STORES = {  # test_app_store_oracles.py runs these
     "wix": "@wix/sdk@1.21.16",
 }
 UNVERIFIED = {
+    "the verifiers are in PHP; test_gateways.py has vectors that they accepted": """
+        alipay ecpay liqpay midtrans payfast payu przelewy24 redsys robokassa skrill""",
     "paypal-rest-sdk 1.8.1 asks PayPal's API for the verdict": "paypal",
     "the route verifies by fetching the payment from Mollie's API": "mollie-classic",
     "the receiver of whatsapp 0.0.5-Alpha passes a string to Buffer.concat, which throws for any body": "whatsapp",
