@@ -20,6 +20,18 @@ function find_users(): string
     return dirname(__DIR__) . '/.hookonce.users'; // open_basedir may hide it from PHP
 }
 
+// The site's rewrite rules do not apply to this script, so it takes over their redirect to HTTPS.
+// hookonce/cron has the same test.
+function needs_https(): bool
+{
+    foreach (['HTTPS', 'HTTP_X_FORWARDED_SSL', 'HTTP_X_FORWARDED_PROTO', 'HTTP_CF_VISITOR'] as $name)
+        if (preg_match('/on|https/i', $_SERVER[$name] ?? ''))
+            return false;
+    $rules = @file_get_contents(dirname(__DIR__) . '/.htaccess') . "\n" . @file_get_contents(__DIR__ . '/.htaccess');
+    return preg_match('/^\h*(RewriteRule|Redirect).*[\h"]https:/mi', $rules)
+        && preg_match('/^\h*(RewriteCond|<If).*(HTTPS|SSL|PORT|SCHEME|Proto|Visitor)\}/mi', $rules);
+}
+
 // Responds with 503, so that the provider retries the delivery.
 function fail(string $why): void
 {
@@ -49,6 +61,10 @@ if (isset($variables['PHP_AUTH_USER'], $variables['PHP_AUTH_PW']))
 $program = find_program('hookonce.fcgi');
 $pages = $variables['REQUEST_METHOD'] == 'POST' ? '/do' : '/[^/]*|'; // any other POST is a delivery
 if (preg_match("~^/dashboard($pages)$~", $variables['PATH_INFO'] ?? '', $page)) {
+    if (needs_https()) {
+        header("Location: https://$_SERVER[HTTP_HOST]$_SERVER[REQUEST_URI]");
+        exit;
+    }
     $program = find_program('hookonce/hookonce-page.cgi');
     $variables = ['HOOKONCE_USERS' => find_users(), 'PATH_INFO' => $page[1]] + $variables;
 }

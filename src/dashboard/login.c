@@ -154,6 +154,17 @@ static const struct login_refusal *trust_server(const struct http_request *reque
     return login->name[0] == '\0' ? &no_login : NULL;
 }
 
+/* OpenLiteSpeed ignores the login in .htaccess, but passes the header Authorization on. */
+static bool server_asks_password(const struct http_request *request)
+{
+    const char *type = http_param(request, "AUTH_TYPE");
+
+    if (type != NULL)
+        return strcasecmp(type, "Basic") == 0;
+    return http_param(request, "LSWS_EDITION") == NULL ||
+           http_param(request, "REMOTE_USER") != NULL;
+}
+
 const struct login_refusal *login_check(const struct http_request *request, struct login *login)
 {
     const char *path = named_file(request), *credentials = basic_credentials(request);
@@ -162,11 +173,9 @@ const struct login_refusal *login_check(const struct http_request *request, stru
     bool hides_password = false; /* an .htaccess cannot make every host pass it on */
 
     if (path == NULL) {
-        const char *type = http_param(request, "AUTH_TYPE");
-
         read_htaccess(http_param_or_empty(request, "SCRIPT_FILENAME"), &htaccess);
         path = htaccess.users;
-        hides_password = credentials == NULL && (type == NULL || strcasecmp(type, "Basic") == 0);
+        hides_password = credentials == NULL && server_asks_password(request);
     }
     if (htaccess.closed)
         return &closed;

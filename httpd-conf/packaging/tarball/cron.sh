@@ -61,7 +61,7 @@ END
 # Succeeds if the user or the control panel has given the dashboard a login. Without the archive's
 # .htaccess, that login may be in the server's configuration, and only its operators show it.
 has_other_login() { # HTACCESS
-    if [ -e "$1" ]; then
+    if [ -e "$1" ] && without_exemption "$1" | grep -q .; then
         sed '/^# BEGIN hookonce/,/^# END hookonce/d' "$1" | grep -Eqi '^[[:space:]]*Auth(Type|UserFile)'
     else
         [ ! -e $users ] && grep -Eqsi '^[^#]*(dashboard|page)_operators' .hookonce.conf
@@ -88,6 +88,75 @@ END
     repair_mode 644 '[46][04]4$' $users "$1" # the web server reads them as its own user
 }
 
+# Prints the directives of the .htaccess files that a directory inherits.
+inherited() {
+    parent=$1
+    while [ "$parent" != . ]; do
+        parent=${parent%/*}
+        grep -sv '^[[:space:]]*#' "$parent/.htaccess"
+    done
+}
+
+# hookonce.php has the same test.
+redirects_to_https() { # DIRECTORY
+    inherited "$1" | grep -Eqi '(RewriteRule|Redirect).*[[:space:]"]https:' &&
+        inherited "$1" | grep -Eqi '(RewriteCond|<If).*(HTTPS|SSL|PORT|SCHEME|Proto|Visitor)\}'
+}
+
+# Prints the section that keeps the site's rewrite rules away from the dashboard. It takes over the
+# site's redirect to HTTPS, which would in any case come only after the password prompt.
+exemption() { # DIRECTORY
+    echo "# BEGIN rewrite rules: hookonce/cron keeps this section up to date"
+    if redirects_to_https "$1"; then
+        cat <<'END'
+<IfModule mod_rewrite.c>
+    RewriteEngine On
+    RewriteCond %{HTTPS},%{ENV:HTTPS},%{HTTP:X-Forwarded-SSL},%{HTTP:X-Forwarded-Proto},%{HTTP:CF-Visitor} !on|https [NC]
+    RewriteRule ^ https://%{HTTP_HOST}%{REQUEST_URI} [R=302,NE,L]
+    # Skips the password prompt before that redirect. The dashboard itself shows nothing without a login.
+    <If "'%{HTTPS},%{ENV:HTTPS},%{HTTP:X-Forwarded-SSL},%{HTTP:X-Forwarded-Proto},%{HTTP:CF-Visitor}' !~ /on|https/i">
+        Require all granted
+    </If>
+</IfModule>
+END
+    else
+        printf '%s\n' '<IfModule mod_rewrite.c>' '    RewriteEngine Off' '</IfModule>'
+    fi
+    echo "# END rewrite rules"
+}
+
+without_exemption() { # HTACCESS
+    [ ! -e "$1" ] || sed '/^# BEGIN rewrite rules/,/^# END rewrite rules/d' "$1"
+}
+
+has_site_rules() { # DIRECTORY
+    inherited "$1" | grep -qi RewriteRule || redirects_to_https "$1"
+}
+
+# Rewrite directives of the user's own in that file already replace those of the site.
+exempt_dashboard() { # DIRECTORY
+    file=$1/.htaccess wanted=
+    rest=$(without_exemption "$file") || return
+    if has_site_rules "$1" && ! printf %s "$rest" | grep -qi '^[[:space:]]*Rewrite'; then
+        wanted=$(exemption "$1")
+    fi
+    [ "$wanted" != "$(sed -n '/^# BEGIN rewrite rules/,/^# END rewrite rules/p' "$file" 2>/dev/null)" ] || return 0
+    printf '%s\n\n%s\n' "$rest" "$wanted" >"$file.$$" && chmod 644 "$file.$$" && mv -f "$file.$$" "$file"
+}
+
+# cgi-bin is the user's directory, so a file that is already there stays as it is.
+exempt_responder() { # DIRECTORY
+    [ ! -e "$1/.htaccess" ] && has_site_rules "$1" || return 0
+    (umask 022 && cat >"$1/.htaccess") <<'END'
+# Created by hookonce/cron: the site's rewrite rules must not apply to hookonce.
+<Files hookonce.fcgi>
+    <IfModule mod_rewrite.c>
+        RewriteEngine Off
+    </IfModule>
+</Files>
+END
+}
+
 # Nothing else would report a web program that cannot start.
 verify() {
     for file; do
@@ -106,6 +175,8 @@ prepare_web() {
         ! $checks || verify "${directory%/*}/hookonce.fcgi" "$directory/hookonce-page.cgi"
         has_other_login "$directory/.htaccess" || create_login "$directory/.htaccess" ||
             say "cannot create the login in $directory"
+        { exempt_responder "${directory%/*}" && exempt_dashboard "$directory"; } ||
+            say "cannot exempt $directory from the site's rewrite rules"
     done
 }
 

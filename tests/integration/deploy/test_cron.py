@@ -33,11 +33,14 @@ SetEnv HOOKONCE_CONF /home/me/.hookonce.conf
 </Directory>
 """
 WORDPRESS = "RewriteEngine On\nRewriteCond %{REQUEST_FILENAME} !-f\nRewriteRule . /cgi-bin/site [L]\n"
+NO_FINAL_SLASH = "RewriteEngine On\nRewriteCond %{REQUEST_FILENAME} !-d\nRewriteRule ^(.+)/$ /$1 [R=301,L]\n"
+INTO_PUBLIC = "RewriteEngine On\nRewriteCond %{REQUEST_URI} !^/public/\nRewriteRule (.*) /public/$1 [L]\n"
+TO_HTTPS = "RewriteEngine On\nRewriteCond %{HTTP:X-Forwarded-Proto} !https\nRewriteRule ^ https://%{HTTP_HOST}%{REQUEST_URI} [R=301,L]\n"
 
 
-def get(port, path, login=None):
+def get(port, path, login=None, **more):
     headers = {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()} if login else {}
-    return servers.plain(hook.http(port, method="GET", path=path, headers=headers))
+    return servers.plain(hook.http(port, method="GET", path=path, headers={**headers, **more}))
 
 
 class Update(unittest.TestCase):
@@ -117,6 +120,50 @@ class Account(unittest.TestCase):
         self.cron()
         self.assertEqual(self.statuses(login, self.login()), [401, 200])
         self.assertIn("https://127.0.0.1:1" + PAGE, (self.home / "hookonce-login.txt").read_text())
+
+    def serve_php(self):
+        """Returns the lines that the guide adds to the site's .htaccess."""
+        shutil.copy(servers.CONF + "/hookonce.php", self.root)
+        self.web.halt()
+        conf = pathlib.Path(self.web.conf)
+        conf.write_text(conf.read_text().replace("mpm_event", "mpm_prefork") + "LoadModule php_module %s\nAddHandler application/x-httpd-php .php\n"
+                        % glob.glob("/usr/lib/apache2/modules/libphp*.so")[0])
+        self.web.start()
+        return guides.blocks("archive", "Hosts without cgi-bin")[0]
+
+    def test_the_site_s_rewrite_rules(self):
+        for_php, port = self.serve_php(), self.web.port
+        for rules in NO_FINAL_SLASH, TO_HTTPS + INTO_PUBLIC, INTO_PUBLIC, re.sub("(?m)^", "# ", TO_HTTPS) + "\n" + WORDPRESS:
+            (self.root / ".htaccess").write_text(rules + for_php)
+            self.cron()
+            self.assertEqual((self.root / ".htaccess").read_text(), rules + for_php)
+            proxy = {"X-Forwarded-Proto": "https"} if TO_HTTPS in rules else {}
+            for responder, overview in ("/cgi-bin/hookonce.fcgi", PAGE.removesuffix("setup")), ("/hookonce.php", "/hookonce.php/dashboard/"):
+                with self.subTest(rules + responder):
+                    self.assertEqual(hook.deliver(port, hook.paid("evt_1"), path=responder + "/webhooks/stripe").status, 200)
+                    self.assertEqual([get(port, overview, login, **proxy).status for login in (None, "admin:x", self.login())], [401, 401, 200])
+                    if proxy:
+                        plain = get(port, overview + "event?id=a%20b")
+                        self.assertEqual((plain.status, plain.headers["location"]), (302, "https://localhost" + overview + "event?id=a%20b"))
+
+    def test_the_user_s_files_in_cgi_bin_stay_as_they_are(self):
+        (self.root / ".htaccess").write_text(NO_FINAL_SLASH)
+        self.web.write("/home/me/sites/my shop/cgi-bin/site", "#!/bin/sh\nprintf 'Status: 404\\n\\n'", 0o755)
+        self.cron()
+        self.assertEqual(get(self.web.port, "/cgi-bin/site/a/").status, 301)
+        own = self.root / "cgi-bin/.htaccess"
+        self.assertIn(guides.blocks("shared-hosting", "Sites with rewrite rules")[0], own.read_text())
+        own.write_text("# mine\n")
+        self.cron()
+        self.assertEqual(own.read_text(), "# mine\n")
+
+    def test_openlitespeed_leaves_the_login_to_the_dashboard(self):
+        self.cron()
+        program = str(self.htaccess.with_name("hookonce-page.cgi"))
+        for login, status in (None, 401), ("admin:x", 401), (self.login(), 200):
+            request = hook.variables(method="GET", path="/events", SCRIPT_FILENAME=program, LSWS_EDITION="Openlitespeed 1.8.3",
+                                     HTTP_AUTHORIZATION=login and "Basic " + base64.b64encode(login.encode()).decode())
+            self.assertEqual(hook.cgi(hook.environment(self.db), request, program=program).status, status)
 
     def test_the_site_s_login_does_not_open_it(self):
         (self.root / ".htaccess").write_text(self.other_login())
