@@ -9,6 +9,7 @@
 enum sink_problem {
     SINK_TIMED_OUT,
     SINK_UNTRUSTED, /* the receiver's certificate failed verification */
+    SINK_REJECTED,  /* 400 or 401; only for a forward */
     SINK_REDIRECTED /* only for a forward */
 };
 

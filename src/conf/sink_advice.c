@@ -17,6 +17,8 @@ static const char *remedy(const struct conf_sink *sink, enum sink_problem proble
         return "to allow more time, set a longer timeout";
     if (problem == SINK_REDIRECTED)
         return "if the application requires HTTPS, set header = X-Forwarded-Proto: https";
+    if (problem == SINK_REJECTED)
+        return "check that the route has the same secret as";
     if (is_alert_channel(sink))
         return "to trust a private CA, set SSL_CERT_FILE";
     return sink->authorities == NULL
@@ -34,6 +36,9 @@ void sink_advice_append(const struct conf_sink *sink, enum sink_problem problem,
     if (is_alert_channel(sink))
         snprintf(advice, sizeof(advice), "; %s in %s", remedy(sink, problem),
                  problem == SINK_TIMED_OUT ? "[alerts]" : "the environment");
+    else if (problem == SINK_REJECTED && sink->policy.secrets.count == 0)
+        snprintf(advice, sizeof(advice), "; %s in [endpoint %s]", remedy(sink, problem),
+                 sink->forwarded->name);
     else
         snprintf(advice, sizeof(advice), "; %s in [%s %s]", remedy(sink, problem),
                  conf_sink_section(sink), sink->name);

@@ -4,8 +4,10 @@
 #include "inbox/text_receipt.h"
 #include "provider/called_url.h"
 #include "provider/challenge.h"
+#include "provider/id_rules.h"
 #include "provider/request_context.h"
 #include "provider/test_mark.h"
+#include "provider/url_check.h"
 #include "provider/whole.h"
 
 #include <stdio.h>
@@ -218,6 +220,45 @@ static enum status verify_and_parse(struct request *r, bool skips_signature)
     return whole_explain(status, r->http, &r->body);
 }
 
+bool intake_is_url_check(const struct request *r)
+{
+    return r->body.len >= strlen(URL_CHECK_BODY) &&
+           memcmp(r->body.data, URL_CHECK_BODY, strlen(URL_CHECK_BODY)) == 0;
+}
+
+static enum status url_check_status(struct request *r)
+{
+    const char *name = r->body.data + strlen(URL_CHECK_BODY);
+
+    if (name[0] != '\0' && strcmp(name, r->endpoint->section) != 0)
+        return ST_PATH;
+    return scheme_verify(&r->endpoint->policy, r->http, &r->body, clock_wall(), &r->signature,
+                         &r->verified) == ST_OK
+               ? ST_EVENT_ID
+               : ST_SIG_MISSING;
+}
+
+/* A proxy may have removed some of a forward's headers, so there are two ways to recognize one.
+ * hookonce_forward in db/schema.sql builds the Idempotency-Key. */
+static bool is_forward(const struct http_request *request)
+{
+    const char *key = http_param_or_empty(request, "HTTP_IDEMPOTENCY_KEY");
+
+    return (strncmp(key, "webhook:", strlen("webhook:")) == 0 && strstr(key, ":to:") != NULL) ||
+           (http_param(request, "HTTP_FENCING_TOKEN") != NULL &&
+            http_param(request, "HTTP_HOOKONCE_EVENT_ID") != NULL);
+}
+
+/* A forward that returns is normally a duplicate, and the header Hookonce-Outcome makes its attempt
+ * fail. That is not enough if every request is a new event, which would be forwarded in turn, or if
+ * a proxy removes hookonce's headers. */
+static bool may_loop(const struct request *r)
+{
+    return r->endpoint->forwards.count > 0 && is_forward(r->http) &&
+           (http_header(r->http, "Hookonce-Key") == NULL ||
+            id_per_request(request_scheme(r), NULL));
+}
+
 enum status intake_request(const struct conf *conf, struct request *r, bool skips_signature)
 {
     enum status status = route(conf, r);
@@ -233,12 +274,16 @@ enum status intake_request(const struct conf *conf, struct request *r, bool skip
     status = read_body(r->http, r);
     if (status != ST_OK)
         return status;
+    if (intake_is_url_check(r))
+        return url_check_status(r);
     r->test = test_mark_valid(&r->endpoint->policy, r->http, &r->body);
     r->challenge = unsigned_challenge(r);
     if (r->challenge != NULL)
         return ST_OK;
 
     status = verify_and_parse(r, skips_signature);
+    if (status == ST_OK && may_loop(r))
+        return ST_RETURNED;
     r->challenge = signed_challenge(r);
     if (status == ST_OK && r->challenge == NULL)
         status = request_split(r);

@@ -19,4 +19,7 @@ enum status intake_challenge(const struct conf *conf, struct request *r) MUST_CH
  * from a browser, a monitor or a scanner. It must then be stored, or be counted as rejected. */
 bool intake_has_event(const struct conf *conf, struct request *r) MUST_CHECK;
 
+/* Returns whether the body that has been read is that of url_check.h. */
+bool intake_is_url_check(const struct request *r) MUST_CHECK;
+
 #endif

@@ -137,7 +137,7 @@ static void end_request(struct responder *responder, struct request *r)
     fill_reply(r);
     report_to_test_sender(r);
     report_log_response(r);
-    if (site != NULL)
+    if (site != NULL && !intake_is_url_check(r))
         report_count_response(r, site->conf, &site->counts);
     if (r->body.len > LARGE_BODY)
         responder->needs_trim = true;

@@ -4,9 +4,11 @@
 #include "conf/tenant.h"
 #include "driver.h"
 #include "http/excerpt.h"
+#include "http/own_response.h"
 #include "outbox/review_reasons.h"
 #include "outbox/sink_request.h"
 #include "outbox/sink_response.h"
+#include "provider/id_rules.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -136,6 +138,8 @@ static void add_advice(struct sink_attempt *a, const struct web_response *respon
         sink_advice_append(sink, SINK_UNTRUSTED, a->result.error, SINK_ERROR_MAX);
     else if (sink->forwarded != NULL && may_require_https(sink, response))
         sink_advice_append(sink, SINK_REDIRECTED, a->result.error, SINK_ERROR_MAX);
+    else if (sink->forwarded != NULL && (code == 400 || code == 401))
+        sink_advice_append(sink, SINK_REJECTED, a->result.error, SINK_ERROR_MAX);
 }
 
 /* Returns whether the receiver may have acted on the message. 4xx and 503 mean that it has not,
@@ -198,6 +202,26 @@ static void read_failure(struct sink_attempt *a, struct web_response *response)
     add_advice(a, response);
 }
 
+static bool has_returned(const struct web_response *response)
+{
+    return response->outcome[0] != '\0' || own_response_error(response) == ST_RETURNED;
+}
+
+/* If the responder has stored the forward as a new event, that event's forward would return too,
+ * without end. So the destination stops. */
+static void read_return(struct sink_attempt *a, const struct web_response *response)
+{
+    const struct conf_endpoint *e = a->sink->forwarded;
+
+    a->result.gone =
+        response->outcome[0] != '\0' && e != NULL && id_per_request(e->policy.scheme, NULL);
+    snprintf(
+        a->result.error, SINK_ERROR_MAX,
+        "HTTP %d from hookonce itself: forward to the application's URL instead. A rule for that "
+        "URL must skip requests with the header Hookonce-Key, and no proxy may remove it",
+        response->code);
+}
+
 static bool http_advance(struct sink_attempt *a)
 {
     struct http_attempt *http = a->state;
@@ -212,10 +236,8 @@ static bool http_advance(struct sink_attempt *a)
         a->result.echo = forward_key_echo(http->key, response->applied);
     if (a->result.echo == ECHO_KEY)
         a->result.report = sdk_report_parse(response->library);
-    if (http->forward && response->outcome[0] != '\0')
-        snprintf(a->result.error, SINK_ERROR_MAX,
-                 "HTTP %d from hookonce itself: forward to the application's URL instead",
-                 response->code);
+    if (http->forward && has_returned(response))
+        read_return(a, response);
     else if (sink_response_judge(a->sink, response) == RESPONSE_SUCCESS)
         a->result.delivered = true;
     else
