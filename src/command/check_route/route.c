@@ -3,6 +3,7 @@
 #include "command/send/sample.h"
 #include "common/clock.h"
 #include "conf/route_url.h"
+#include "http/own_response.h"
 #include "outbox/sink_response.h"
 
 #include <inttypes.h>
@@ -165,7 +166,7 @@ static enum status read_reply(const struct route *route, const struct request *r
                  response == NULL ? "no response" : response->error);
         return ST_OK;
     }
-    if (trial_key_met_endpoint(response))
+    if (own_response_accepts(response))
         return cmd_fail(ST_REFUSED, "hookonce itself responded: use the application's URL");
     judged = sink_response_judge(&route->stored.target, response);
     if (judged == RESPONSE_WRONG_TEXT && says_rolled_back(response->trial))

@@ -75,7 +75,10 @@ void doctor_alerts(struct doctor *d, const struct conf *conf);
 
 /* Checks whether the sinks of type http can be reached. */
 void doctor_sinks(struct doctor *d, const struct conf *conf);
-/* Posts a signed test event to the URL that the provider uses. */
+/* Checks the rule that sends the provider's requests for a forward's URL to hookonce. */
+void doctor_rule(struct doctor *d, const struct conf_sink *forward, const char *url);
+/* Checks the URL that the provider uses: a route's with doctor_rule, and an endpoint's with a
+ * signed test event. */
 void doctor_url(struct doctor *d, const struct conf *conf, const char *url);
 
 #endif

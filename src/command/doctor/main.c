@@ -93,7 +93,8 @@ const struct cmd cmd_doctor = {
     .args = "[URL]",
     .summary = "check the installation and suggest fixes",
     .text = "Prints one line per check, and exits with 1 if any fails. Given an endpoint's\n"
-            "public URL, also sends it a signed test event, which is stored as ignored.",
+            "public URL, also sends it a signed test event, which is stored as ignored.\n"
+            "Given a forward's URL, checks the rule that sends its requests to hookonce.",
     .options = options,
     .needs = CMD_CONFIG | CMD_JSON,
     .check = doctor_options,

@@ -2,6 +2,7 @@
 #include "doctor.h"
 
 #include "command/send/probe.h"
+#include "command/send/reach.h"
 #include "command/send/server_errors.h"
 #include "command/send/signer.h"
 #include "common/clock.h"
@@ -83,9 +84,8 @@ void doctor_sinks(struct doctor *d, const struct conf *conf)
 }
 
 static void report_response(struct doctor *d, struct web_response *response, enum status status,
-                            const char *line, int64_t ms)
+                            const char *foreign, const char *line, int64_t ms)
 {
-    const char *foreign = status == ST_OK ? server_error_explain(response, PECULIAR_NOTHING) : NULL;
     const char *text = status == ST_OK ? line : response->error;
 
     if (status != ST_OK)
@@ -106,6 +106,20 @@ static void report_response(struct doctor *d, struct web_response *response, enu
     else
         doctor_report(d, DOCTOR_FAILED, "address", "%d %s: see the log for details", response->code,
                       text);
+}
+
+/* A signed event must not reach an application, which may have the same secret. */
+static bool hookonce_responds(struct doctor *d, const char *url)
+{
+    struct web_response response;
+    enum status status = reach_check(url, NULL, "", &response);
+    const char *foreign = server_error_of_check(&response);
+    bool responds = status == ST_OK && foreign == NULL;
+
+    if (!responds)
+        report_response(d, &response, status, foreign, "", 0);
+    buf_release(&response.body);
+    return responds;
 }
 
 /* Posts an event, signed as the endpoint's provider would sign. */
@@ -129,7 +143,8 @@ static void post_test_event(struct doctor *d, const struct conf_endpoint *e, con
         signing.len = strlen(signing.body);
         status = signer_post(web, url, &signing, &response, line);
     }
-    report_response(d, &response, status, line, clock_ms() - began);
+    report_response(d, &response, status, server_error_explain(&response, PECULIAR_NOTHING), line,
+                    clock_ms() - began);
     buf_release(&response.body);
     json_object_put(event);
     web_free(web);
@@ -145,7 +160,7 @@ static void check_key_source(struct doctor *d, const struct conf_endpoint *e)
         doctor_report(d, DOCTOR_FAILED, "keys", "%s", error);
 }
 
-void doctor_url(struct doctor *d, const struct conf *conf, const char *url)
+static void check_endpoint_url(struct doctor *d, const struct conf *conf, const char *url)
 {
     const struct conf_endpoint *e = conf_route_url(conf, url);
     struct tenant *tenant = NULL;
@@ -164,10 +179,20 @@ void doctor_url(struct doctor *d, const struct conf *conf, const char *url)
                       "not tested: all events of %s have the same type, so its handler would "
                       "process the test event",
                       e->name);
-    else
+    else if (hookonce_responds(d, url))
         post_test_event(d, e, url);
     if (e != NULL && e->wrong == NULL && e->policy.scheme->jwt.on &&
         scheme_fetches_keys(&e->policy))
         check_key_source(d, e);
     tenant_free(tenant);
+}
+
+void doctor_url(struct doctor *d, const struct conf *conf, const char *url)
+{
+    const struct conf_sink *forward = reach_forward(conf, url);
+
+    if (forward != NULL)
+        doctor_rule(d, forward, url);
+    else
+        check_endpoint_url(d, conf, url);
 }

@@ -5,6 +5,7 @@
 #include "conf/known_secrets.h"
 #include "probe.h"
 #include "provider/id_rules.h"
+#include "reach.h"
 #include "server_errors.h"
 #include "signer.h"
 
@@ -19,7 +20,7 @@ enum { SECRET, PROVIDER, ENDPOINT };
 static const struct cmd_option options[] = {
     [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: the endpoint's)"},
     [PROVIDER] = {"provider", "NAME", "signature scheme for --secret (default: stripe)"},
-    [ENDPOINT] = {"endpoint", "NAME", "endpoint whose secret to use (default: the first)"},
+    [ENDPOINT] = {"endpoint", "NAME", "endpoint whose secret to use (default: the URL's)"},
     {0},
 };
 
@@ -60,8 +61,9 @@ struct trial {
     const char *url;
     struct scheme_policy *policy;
     struct web *web;
-    char run[48];    /* prefix of this run's event ids */
-    bool is_reached; /* hookonce has responded to a short event */
+    char run[48];      /* prefix of this run's event ids */
+    bool may_be_route; /* a rule may send only the URL's POST requests to hookonce */
+    bool is_reached;   /* hookonce has responded to a short event */
     int code;
     const char *foreign; /* explains a response from the web server itself; else NULL */
     char got[WEB_ERROR_MAX];
@@ -216,6 +218,16 @@ static void print_result_json(const struct test *test, bool passed, const char *
     print_json_element(&json, !more);
 }
 
+static void print_result(const struct test *test, bool passed, const char *got, int64_t ms,
+                         bool json, bool more)
+{
+    if (json)
+        print_result_json(test, passed, got, ms, more);
+    else
+        printf("%-7s %-27s %5" PRId64 " ms  %s\n", passed ? "ok" : "FAILED", test->what, ms, got);
+    fflush(stdout);
+}
+
 /* Explains a response from the web server itself, unless the last explanation was the same. */
 static void explain_server(const struct trial *t, const char **said)
 {
@@ -238,13 +250,10 @@ static enum status run_tests(struct trial *t, bool json)
         passed = run_test(t, &tests[i]);
         if (count == 0 && t->code == 0)
             return cmd_fail(ST_REFUSED, "%s: %s", t->url, t->got);
+        if (tests[i].how == GET && t->foreign != NULL && t->may_be_route)
+            continue;
         failed += !passed;
-        if (json)
-            print_result_json(&tests[i], passed, t->got, clock_ms() - began, count > 0);
-        else
-            printf("%-7s %-27s %5" PRId64 " ms  %s\n", passed ? "ok" : "FAILED", tests[i].what,
-                   clock_ms() - began, t->got);
-        fflush(stdout);
+        print_result(&tests[i], passed, t->got, clock_ms() - began, json, count > 0);
         explain_server(t, &said);
         count++;
     }
@@ -253,6 +262,68 @@ static enum status run_tests(struct trial *t, bool json)
     if (failed > 0)
         return cmd_fail(ST_REFUSED, "%d of %d tests failed", failed, count);
     return ST_OK;
+}
+
+/* An application with the same secret would act on a signed event, so an unsigned request must
+ * first show that hookonce responds. */
+static enum status require_hookonce(struct trial *t, bool is_route, bool json)
+{
+    static const struct test check = {.what = "hookonce responds"};
+    struct web_response response;
+    const int64_t began = clock_ms();
+    enum status status = reach_check(t->url, NULL, "", &response);
+    const char *foreign = status == ST_OK ? server_error_of_check(&response) : NULL;
+
+    buf_release(&response.body);
+    if (status != ST_OK)
+        return cmd_fail(ST_REFUSED, "%s: %s", t->url, response.error);
+    if (foreign == NULL)
+        return ST_OK;
+    snprintf(t->got, sizeof(t->got), "%d, but not from hookonce", response.code);
+    print_result(&check, false, t->got, clock_ms() - began, json, false);
+    if (json)
+        print_json_end(1);
+    cmd_warn("%d: %s", response.code, is_route ? REACH_NO_RULE : foreign);
+    return cmd_fail(ST_REFUSED, "hookonce does not respond at this URL, so no event was sent");
+}
+
+/* Writes the name of the endpoint that the URL belongs to, and returns whether there is one. */
+static bool find_endpoint(const struct command *c, char name[CONF_NAME_MAX + 1])
+{
+    const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
+    char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
+    struct conf *conf = NULL;
+
+    name[0] = '\0';
+    if (conf_load(conf_choose(c->config, found), &lookup, &conf, error) == ST_OK) {
+        const struct conf_sink *forward = reach_forward(conf, c->args[0]);
+        const struct conf_endpoint *e =
+            forward != NULL ? forward->forwarded : conf_route_url(conf, c->args[0]);
+
+        if (e != NULL)
+            snprintf(name, CONF_NAME_MAX + 1, "%s", e->section);
+    }
+    conf_free(conf);
+    return name[0] != '\0';
+}
+
+static enum status test_url(const struct command *c, struct signer *signer)
+{
+    const bool is_route = reach_forward(signer->conf, c->args[0]) != NULL;
+    struct trial trial = {.url = c->args[0],
+                          .policy = &signer->policy,
+                          .may_be_route = is_route || signer->endpoint == NULL};
+    enum status status = require_hookonce(&trial, is_route, c->json);
+
+    if (status != ST_OK)
+        return status;
+    if (signer->policy.url == NULL)
+        signer->policy.url = trial.url; /* some providers sign the URL */
+    trial.web = web_new();
+    snprintf(trial.run, sizeof(trial.run), "selftest_%" PRId64 "_%d", clock_wall(), getpid());
+    status = run_tests(&trial, c->json);
+    web_free(trial.web);
+    return status;
 }
 
 static enum status selftest_check(struct command *c)
@@ -265,22 +336,19 @@ static enum status selftest_check(struct command *c)
 static enum status selftest(struct command *c)
 {
     struct signer signer = {.conf = NULL};
-    struct trial trial = {.url = c->args[0], .policy = &signer.policy};
-    enum status status =
-        signer_init(&signer, c->value[PROVIDER], c->value[SECRET], c->value[ENDPOINT], c->config);
+    const char *endpoint = c->value[ENDPOINT];
+    char name[CONF_NAME_MAX + 1];
+    enum status status;
 
+    if (endpoint == NULL && c->value[SECRET] == NULL && find_endpoint(c, name))
+        endpoint = name;
+    status = signer_init(&signer, c->value[PROVIDER], c->value[SECRET], endpoint, c->config);
     if (status == ST_OK && strncmp(probe_place(signer.policy.scheme->type), "is:", 3) == 0)
         status = cmd_fail(ST_USAGE,
                           "cannot test this endpoint: all its events have the same type, so its "
                           "handler would process the test events");
-    if (status == ST_OK) {
-        if (signer.policy.url == NULL)
-            signer.policy.url = c->args[0]; /* some providers sign the URL */
-        trial.web = web_new();
-        snprintf(trial.run, sizeof(trial.run), "selftest_%" PRId64 "_%d", clock_wall(), getpid());
-        status = run_tests(&trial, c->json);
-        web_free(trial.web);
-    }
+    if (status == ST_OK)
+        status = test_url(c, &signer);
     signer_release(&signer);
     return status;
 }

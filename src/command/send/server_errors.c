@@ -1,7 +1,13 @@
 #include "server_errors.h"
 
+#include "http/own_response.h"
+
 #include <string.h>
 
+#define OWN_ROUTE "if this URL is your application's route, use the endpoint's URL instead"
+#define DOWNLOAD                                                                                   \
+    "the web server responds without running hookonce.fcgi, so events are lost: "                  \
+    "check for a missing .htaccess or an incomplete URL"
 #define REDIRECT "providers do not follow redirects: give them the final URL"
 #define DOWN                                                                                       \
     "the web server got no response from hookonce.fcgi: check that it and "                        \
@@ -23,17 +29,19 @@ struct meaning {
 };
 
 static const struct meaning meanings[] = {
-    {200, "the web server responds without running hookonce.fcgi, so events are "
-          "lost: check for a missing .htaccess or an incomplete URL"},
+    {200, "a page of the site has responded: " OWN_ROUTE
+          ". Otherwise check the path, and the site's rewrite rules"},
     {301, REDIRECT},
     {302, REDIRECT},
     {307, REDIRECT},
     {308, REDIRECT},
-    {401, "the web server requires authentication: disable it for this URL"},
+    {400, "the site has rejected the request: " OWN_ROUTE},
+    {401, "the web server requires authentication: disable it for this URL; but " OWN_ROUTE},
     {403, FILTER},
     {404, "the web server does not route this path to hookonce: see "
           "the guide Installation. On shared hosting, the URL must include "
-          "hookonce.fcgi in a CGI directory such as cgi-bin"},
+          "hookonce.fcgi in a CGI directory such as cgi-bin, and the site's rewrite rules must "
+          "not apply there: see the guide Shared hosting"},
     {405, "CGI is disabled in this directory: use cgi-bin, or the .htaccess from httpd-conf"},
     {406, FILTER},
     {413, TOO_LONG},
@@ -45,12 +53,12 @@ static const struct meaning meanings[] = {
     {504, DOWN},
 };
 
-const char *server_error_explain(const struct web_response *response, enum peculiarity peculiarity)
+static const char *explain(const struct web_response *response, enum peculiarity peculiarity)
 {
-    const char *body = response->body.data;
-
-    if (response->outcome[0] != '\0' || (body != NULL && body[0] == '{'))
+    if (response->outcome[0] != '\0' || own_response_error(response) != ST_OK)
         return NULL;
+    if (server_error_program(response))
+        return DOWNLOAD;
     if (peculiarity == PECULIAR_SIZE && response->code >= 400)
         return TOO_LONG;
     if (peculiarity == PECULIAR_TEXT && response->code != 429 && response->code < 502)
@@ -58,7 +66,17 @@ const char *server_error_explain(const struct web_response *response, enum pecul
     for (size_t i = 0; i < ARRAY_LEN(meanings); i++)
         if (meanings[i].code == response->code)
             return meanings[i].says;
-    return "the response came from the web server: see its error log";
+    return "the response came from the web server or the site: see its error log; " OWN_ROUTE;
+}
+
+const char *server_error_explain(const struct web_response *response, enum peculiarity peculiarity)
+{
+    return own_response_accepts(response) ? NULL : explain(response, peculiarity);
+}
+
+const char *server_error_of_check(const struct web_response *response)
+{
+    return explain(response, PECULIAR_NOTHING);
 }
 
 bool server_error_program(const struct web_response *response)

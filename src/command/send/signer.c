@@ -10,11 +10,13 @@
 #include "conf/known_secrets.h"
 #include "conf/route_url.h"
 #include "conf/tenant.h"
+#include "http/own_response.h"
 #include "inbox/receipt.h"
 #include "provider/data.h"
 #include "provider/protocol.h"
 #include "provider/resign.h"
 #include "provider/test_mark.h"
+#include "reach.h"
 #include "sample.h"
 #include "server_errors.h"
 
@@ -475,13 +477,17 @@ void signer_warn_malformed(const char *path, const char *text, size_t len, bool 
             path);
 }
 
-/* Returns whether hookonce has rejected the body with the error code of ST_JSON. */
-static bool rejects_json(const struct web_response *response)
+/* The provider's request to the same URL may reach hookonce, so the user may expect that too. */
+static void report_bypass(const struct trial_key *trial, const char *url,
+                          const struct web_response *response)
 {
-    char member[64];
+    const struct conf_sink *forward = trial->conf != NULL ? reach_forward(trial->conf, url) : NULL;
 
-    snprintf(member, sizeof(member), "\"error\":\"%s\"", status_word(ST_JSON));
-    return response->body.data != NULL && strstr(response->body.data, member) != NULL;
+    if (forward != NULL && response->applied[0] == '\0' && !own_response_accepts(response) &&
+        own_response_error(response) == ST_OK)
+        cmd_warn("the event went directly to the route of forward %s, bypassing hookonce and any "
+                 "rule for that URL; without --url, it goes through hookonce",
+                 forward->name);
 }
 
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
@@ -507,9 +513,11 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
         status = response.code / 100 == 2 ? ST_OK : ST_REFUSED;
         if (status != ST_OK)
             signer_warn_malformed(what, signing->body, signing->len,
-                                  !signing->form && rejects_json(&response));
+                                  !signing->form && own_response_error(&response) == ST_JSON);
         if (signing->test && !signing->forged)
             explain_test(&response, trial != NULL);
+        if (trial != NULL && signing->test)
+            report_bypass(trial, url, &response);
         if (trial != NULL)
             trial_key_report(trial, &response, status == ST_OK);
     }

@@ -3,6 +3,7 @@
 #include "cli/cmd.h"
 #include "common/digest.h"
 #include "common/random.h"
+#include "http/own_response.h"
 #include "provider/event_list.h"
 
 #include <ctype.h>
@@ -140,22 +141,13 @@ enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_s
                             (struct digest_part){signing->body, signing->len}, lines);
 }
 
-/* A proxy may have removed Hookonce-Outcome, so the body counts too. */
-bool trial_key_met_endpoint(const struct web_response *response)
-{
-    static const char body[] = "{\"outcome\":\"";
-
-    return response->outcome[0] != '\0' ||
-           (response->body.len > 0 && strncmp(response->body.data, body, strlen(body)) == 0);
-}
-
 void trial_key_report(const struct trial_key *trial, const struct web_response *response,
                       bool success)
 {
     enum forward_echo echo = forward_key_echo(trial->key, response->applied);
     const char *verdict = "confirmed: Hookonce-Applied has the key";
 
-    if (echo == ECHO_NONE && (!success || trial_key_met_endpoint(response)))
+    if (echo == ECHO_NONE && (!success || own_response_accepts(response)))
         return;
     if (echo == ECHO_NONE)
         verdict = "not confirmed: the response has no Hookonce-Applied header";

@@ -30,9 +30,6 @@ void trial_key_event_id(const struct scheme_signing *signing, const char *url, c
 enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_signing *signing,
                                   const char *url, struct buf *lines) MUST_CHECK;
 
-/* Returns whether a response comes from hookonce itself, and so not from a route. */
-bool trial_key_met_endpoint(const struct web_response *response) MUST_CHECK;
-
 /* Says on stderr whether the response confirms the key, unless it comes from hookonce itself. */
 void trial_key_report(const struct trial_key *trial, const struct web_response *response,
                       bool success);

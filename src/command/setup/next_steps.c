@@ -131,6 +131,17 @@ static void print_dispatcher_steps(const struct setup *s, const struct conf *con
            file);
 }
 
+/* An event that reaches the route directly has no key, so even once() would apply it again. */
+static void print_replace_advice(const char *provider)
+{
+    char guide[CONF_PATH_MAX];
+
+    printf("   If %s already calls your route, replace that URL instead of adding\n"
+           "   a second one, and keep its secret. With both, each event is applied twice.\n"
+           "   If the URL cannot be changed, as with many payment plugins, follow\n   %s\n",
+           provider, installed_guide("start/keep-url.md", guide));
+}
+
 /* Returns the next step's number. */
 static int print_endpoint_steps(const struct setup *s, int number)
 {
@@ -142,6 +153,7 @@ static int print_endpoint_steps(const struct setup *s, int number)
         printf("   Complete these lines in %s first:\n%s", s->conf, s->provider->yours);
     printf("%d. At %s: %s.\n   The URL is https://YOUR.SITE%s\n", number++, s->provider->title,
            s->provider->setup, path);
+    print_replace_advice(s->provider->title);
     if (s->provider->evidence == EVIDENCE_THIRD_PARTY)
         printf(
             "   The signature scheme of %s is unconfirmed: only third parties describe it.\n"
@@ -193,6 +205,10 @@ void setup_print_next_steps(const struct setup *s, const struct conf *conf)
         print_dispatcher_steps(s, conf);
     if (s->provider != NULL)
         number = print_endpoint_steps(s, number);
+    if (s->provider == NULL && s->forward != NULL) {
+        printf("%d. Check that the provider calls only the endpoint's URL.\n", number++);
+        print_replace_advice("the provider");
+    }
     if (s->login != NULL)
         printf("%d. Log in to the dashboard as %s: https://YOUR.SITE%s\n", number++, s->login,
                setup_dashboard_path(s));

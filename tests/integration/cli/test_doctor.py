@@ -173,7 +173,8 @@ class Doctor(hook.Case):
         self.assertEqual(self.db.sql("SELECT outcome, event_type FROM webhook_inbox"), [("ignored", "hookonce.selftest")])
         self.assertIn("no endpoint matches this URL", self.doctor("http://127.0.0.1:%d/other" % web.port)["address"])
         for answer, word in ((404, "does not route this path to hookonce"), ((301, {"Location": "https://x"}, b""), "do not follow redirects"),
-                             (403, "denies access"), ((200, {}, b"<html>"), "events are lost"), (500, "error log")):
+                             (403, "denies access"), ((200, {}, b"\x7fELF"), "events are lost"),
+                             ((200, {}, b"<html>"), "a page of the site"), (500, "error log")):
             r = receiver.Receiver(lambda request, answer=answer: answer)
             self.addCleanup(r.close)
             self.assertIn(word, self.doctor(r.url + "/cgi-bin/hookonce.fcgi/webhooks/stripe")["address"])

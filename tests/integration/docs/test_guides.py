@@ -95,7 +95,8 @@ class Names(unittest.TestCase):
         """Its default is the provider's name."""
         commands = self.found(r"(?m)^ *sudo hookonce setup.*")
         self.assertIn("README.md", dict(commands))
-        self.assertEqual([(file, command) for file, command in commands if "--endpoint billing" not in command], [])
+        second = {"keep-url.md": "skrill"}  # these guides add an endpoint to an installation
+        self.assertEqual([(file, command) for file, command in commands if "--endpoint " + second.get(file, "billing") not in command], [])
 
     def test_the_stripe_endpoint_has_one_set_of_names(self):
         self.assertEqual(self.found(r"\[endpoint stripe\]|--endpoint stripe\b|hookonce\.stripe\.secret"), set())

@@ -65,7 +65,7 @@ class Conformance(hook.Case):
 
     def test_selftest_of_another_address(self):
         """What every request gets is no matter of the long event's length; what it alone gets is."""
-        for short, long in ((404, 404), ((400, {}, b"{}"), 500)):
+        for short, long in ((404, 404), ((400, {}, b'{"error":"signature_missing"}\n'), 500)):
             r = receiver.Receiver(lambda request, short=short, long=long: short if len(request.body) < 200000 else long)
             self.addCleanup(r.close)
             run = subprocess.run([hook.OPERATOR, "selftest", "--secret", hook.SECRET, r.url], env=hook.environment(), capture_output=True, text=True,
