@@ -74,9 +74,26 @@ static bool find_at_home(const char *name, char path[PATH_MAX])
     return exists_in(user_home(), name, path);
 }
 
-/* libpq does without a default file that is missing, but gives up TLS if it may not look for it. */
-static void find_default(const char *name, char path[PATH_MAX])
+/* Returns whether HOME has a usable secret file. Only its owner and root can read such a file, so
+ * it does not matter who owns HOME. */
+static bool has_private_file(enum db_file file, char path[PATH_MAX])
 {
+    struct stat st;
+
+    return exists_in(getenv("HOME"), parameters[file].usual, path) && access(path, R_OK) == 0 &&
+           stat(path, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)) == 0;
+}
+
+/* Credentials are taken from HOME first, as by psql. A certificate comes from where its key is.
+ * libpq does without a default file that is missing, but gives up TLS if it may not look for it. */
+static void find_default(enum db_file file, char path[PATH_MAX])
+{
+    const enum db_file secret = file == DB_FILE_CERTIFICATE ? DB_FILE_KEY : file;
+    const char *name = parameters[file].usual;
+
+    if ((secret == DB_FILE_PASSWORDS || secret == DB_FILE_KEY) && has_private_file(secret, path) &&
+        exists_in(getenv("HOME"), name, path))
+        return;
     if (!find_at_home(name, path) && errno == EACCES)
         snprintf(path, PATH_MAX, NO_HOME "/%s", name);
 }
@@ -132,7 +149,7 @@ void db_files_find(const PQconninfoOption *options, struct db_files *files)
 
         files->path[file][0] = '\0';
         if (value == NULL && has_default(options, file)) {
-            find_default(parameters[file].usual, files->path[file]);
+            find_default(file, files->path[file]);
         } else if (value != NULL && db_file_is_path(file, value)) {
             find_named(value, files->path[file]);
             check_named(file, files);

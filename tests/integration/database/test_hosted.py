@@ -154,6 +154,13 @@ class Hosted(unittest.TestCase):
         (self.home / ".postgresql/postgresql.crt").unlink()
         self.assertConnects(self.keywords + "sslmode=verify-ca user=me", HOME="/")
 
+    def test_credentials_in_home_come_first_as_for_psql(self):
+        self.put(".pgpass", "*:*:*:me:outdated\n")
+        mounted = self.directory("mounted", OTHER)
+        self.put(".pgpass", "*:*:*:me:hush\n", directory=mounted)
+        os.chown(mounted / ".pgpass", self.home.stat().st_uid, -1)
+        self.assertConnects(self.keywords + "sslmode=require user=me", HOME=mounted)
+
     def test_sudo_finds_the_files_of_the_configuration_s_user(self):
         self.put_files("ca.pem", "me.crt", "me.key", ".pgpass")
         for database in self.url + "?sslmode=verify-full&sslrootcert=~/ca.pem", self.keywords + "user=me":
