@@ -42,11 +42,12 @@ struct list_webhooks {
 struct list_api {
     const char *headers;
     struct list_format events;
-    const char *created; /* an event's time */
-    bool unfiltered;     /* the list has no time filter, and is sorted newest first */
-    const char *batch;   /* the array that holds the events in a webhook's body; NULL: none */
-    const char *partner; /* present in webhooks about other accounts; may be NULL */
-    const char *enable;  /* the request without which no events are listed; may be NULL */
+    const char *created;     /* an event's time */
+    bool unfiltered;         /* the list has no time filter, and is sorted newest first */
+    const char *batch;       /* the array that holds the events in a webhook's body; NULL: none */
+    const char *delivery_id; /* a member that webhooks have, but listed events lack; NULL: none */
+    const char *partner;     /* present in webhooks about other accounts; may be NULL */
+    const char *enable;      /* the request without which no events are listed; may be NULL */
     struct list_webhooks webhooks;
 };
 

@@ -18,17 +18,27 @@ struct scan {
     struct backlog backlog;
 };
 
-/* Writes the body in which the provider delivers the event. The event's bytes are unchanged. */
-static enum status write_request(const struct list_api *api, const char *item, struct buf *body)
+/* Writes the body in which the provider delivers the event. The event's members are unchanged. The
+ * provider's SDKs may require the id of a delivery, so the event's id stands in for it. */
+static enum status write_request(const struct list_api *api, const char *id, const char *item,
+                                 struct buf *body)
 {
+    const size_t len = (size_t)(jsontext_skip(item) - item);
     struct jsonbuild parent = jsonbuild_append(body);
 
     buf_release(body);
     buf_init(body, SIZE_MAX - 1);
     if (api->batch != NULL)
         parent = jsonbuild_array(jsonbuild_object(parent, NULL), api->batch);
-    buf_add(jsonbuild_begin(parent, NULL), item, (size_t)(jsontext_skip(item) - item));
-    jsonbuild_end(parent);
+    if (api->delivery_id != NULL && list_find(item, api->delivery_id) == NULL) {
+        const struct jsonbuild event = jsonbuild_object(parent, NULL);
+
+        jsonbuild_members(event, item, len);
+        jsonbuild_text(event, api->delivery_id, id);
+    } else {
+        buf_add(jsonbuild_begin(parent, NULL), item, len);
+        jsonbuild_end(parent);
+    }
     return buf_status(body, ST_NOMEM);
 }
 
@@ -65,7 +75,7 @@ static enum status visit_event(struct list_walk *walk, const char *id, const cha
         return ST_OK;
     if (time == 0 || id[0] == '\0')
         return reconcile_unreadable(r, id);
-    status = write_request(r->provider->list, item, body);
+    status = write_request(r->provider->list, id, item, body);
     *event = (struct provider_event){
         .created = created, .livemode = -1, .text = body->data, .len = body->len};
     snprintf(event->version, sizeof(event->version), "%s", walk->version);

@@ -11,6 +11,7 @@ const struct list_api list_paddle = {
                .next = "meta.pagination.next",
                .more = "meta.pagination.has_more"},
     .created = "occurred_at",
+    .delivery_id = "notification_id",
     .unfiltered = true,
     .webhooks = {.list = {.path = "/notification-settings?per_page=200",
                           .items = "data",

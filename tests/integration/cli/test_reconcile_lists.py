@@ -217,6 +217,11 @@ class WithSubscriptions(EveryProvider):
 class Paddle(WithSubscriptions, Case):
     API = event_apis.Paddle
 
+    def test_recovered_event_has_a_notification_id(self):
+        self.lose(1)
+        self.reconcile()
+        self.assertEqual(self.db.count("webhook_inbox", "payload ->> 'notification_id' = event_id"), 1)
+
     def test_purged_keys(self):
         self.received(self.api.add("purged", 60 * DAY), 60 * DAY)
         self.received(self.api.add("kept", 45 * DAY), 45 * DAY)
