@@ -186,7 +186,7 @@ GRANT SELECT, DELETE ON TABLE webhook_workers TO :"purge";
 GRANT SELECT ON TABLE webhook_worker_status TO :"purge";
 GRANT SELECT ON TABLE webhook_reconciled TO :"purge";
 GRANT SELECT, INSERT, UPDATE (what), DELETE ON TABLE hookonce_history TO :"purge";
-GRANT SELECT, INSERT, UPDATE (who, command, note), DELETE ON TABLE hookonce_actions TO :"purge";
+GRANT SELECT, INSERT, UPDATE (who, command, note) ON TABLE hookonce_actions TO :"purge";
 GRANT SELECT, INSERT, DELETE ON TABLE hookonce_index TO :"purge";
 GRANT SELECT, DELETE ON TABLE hookonce_signatures TO :"purge";
 GRANT SELECT ON TABLE hookonce_booked_counts TO :"purge";

@@ -174,7 +174,6 @@ const struct privilege privileges[] = {
     {"TABLE", "hookonce_actions", "SELECT", ROLE_OPERATOR | ROLE_PURGE, NULL},
     {"TABLE", "hookonce_actions", "INSERT", ROLE_OPERATOR | ROLE_PURGE, NULL},
     {"TABLE", "hookonce_actions", "UPDATE", ROLE_PURGE, "who, command, note"},
-    {"TABLE", "hookonce_actions", "DELETE", ROLE_PURGE, NULL},
 
     {"TABLE", "hookonce_index", "SELECT", ROLE_OPERATOR | ROLE_PURGE, NULL},
     {"TABLE", "hookonce_index", "INSERT", ROLE_OPERATOR | ROLE_PURGE, NULL},
