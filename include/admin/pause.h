@@ -5,6 +5,7 @@
 #define HOOKONCE_ADMIN_PAUSE_H
 
 #include "admin/audit.h"
+#include "conf/conf.h"
 
 /* Columns of pauses_list. since is in seconds since 1970, held counts events. */
 enum { PAUSED_ENDPOINT, PAUSED_SINCE, PAUSED_HELD, PAUSED_BY, PAUSED_NOTE, PAUSED_RESUMING };
@@ -32,8 +33,9 @@ struct resume_result {
 };
 
 /* Applies the held events in order of arrival, and ends the pause. Starts no event after the
- * clock_ms until. Sets the session's deadline for each step. */
-enum status resume_endpoint(struct db *db, const char *endpoint, struct actor *actor, int64_t until,
+ * clock_ms until. Sets the session's deadline for each step. conf may be NULL. */
+enum status resume_endpoint(struct db *db, const struct conf *conf, const char *endpoint,
+                            struct actor *actor, int64_t until,
                             struct resume_result *result) MUST_CHECK;
 
 #endif

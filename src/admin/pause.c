@@ -102,6 +102,7 @@ enum status pause_endpoint(struct db *db, const char *endpoint, struct actor *ac
 struct resume {
     struct db *db;
     struct db_params params; /* the set "pause" */
+    struct claim_policy policy;
     int64_t until;
     struct resume_result *result;
 };
@@ -136,7 +137,7 @@ static enum status apply_claimed(struct resume *r, const struct claims *claims)
 {
     struct work_result work;
 
-    if (process_claimed(r->db, &claim_policy_default, claims, 0, &work) != ST_OK ||
+    if (process_claimed(r->db, &r->policy, claims, 0, &work) != ST_OK ||
         work.outcome == OUTCOME_PARKED)
         r->result->failed++;
     else if (work.outcome == OUTCOME_PROCESSED || work.outcome == OUTCOME_IGNORED)
@@ -155,7 +156,7 @@ static enum status apply_held(struct resume *r, const struct db_rows *rows, int 
     enum status status;
 
     db_until(r->db, clock_ms() + STEP_MS);
-    status = claim_receipt(r->db, &claim_policy_default, &receipt, &claims);
+    status = claim_receipt(r->db, &r->policy, &receipt, &claims);
     if (status == ST_OK)
         status = claims.count > 0 ? apply_claimed(r, &claims) : check_paused_again(r);
     claims_release(&claims);
@@ -237,13 +238,14 @@ static enum status drain(struct resume *r)
     return status;
 }
 
-enum status resume_endpoint(struct db *db, const char *endpoint, struct actor *actor, int64_t until,
-                            struct resume_result *result)
+enum status resume_endpoint(struct db *db, const struct conf *conf, const char *endpoint,
+                            struct actor *actor, int64_t until, struct resume_result *result)
 {
-    struct resume r = {.db = db, .until = until, .result = result};
+    struct resume r = {.db = db, .policy = claim_policy_default, .until = until, .result = result};
     enum status status = audit_begin(db, actor, "resumed");
 
     *result = (struct resume_result){0};
+    claim_policy_configure(&r.policy, (struct retry_keys){conf, .loaded = false});
     BIND(&r.params, pause, .endpoint = TEXT(endpoint));
     if (status == ST_OK)
         status = audit_end(db, actor, count_step(&r, pause_resume_sql, &result->changed),

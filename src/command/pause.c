@@ -112,7 +112,7 @@ static enum status resume_now(struct command *c)
     enum status status;
 
     stop_install();
-    status = resume_endpoint(c->db, name, cmd_actor(c, c->value[REASON]), until, &r);
+    status = resume_endpoint(c->db, c->conf, name, cmd_actor(c, c->value[REASON]), until, &r);
     if (status != ST_OK)
         return status;
     if (r.paused_again)
