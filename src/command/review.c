@@ -37,7 +37,8 @@ static enum status list_run(struct command *c)
     struct db_rows *rows;
     enum status status;
 
-    (void)names_warn_endpoint(c, c->value[ENDPOINT]);
+    if (conf_sink(c->conf, c->value[ENDPOINT]) == NULL) /* a sink's reviews have its name */
+        (void)names_warn_endpoint(c, c->value[ENDPOINT]);
     status = reviews_list(c->db, &filter, &rows);
     if (status == ST_OK)
         view_print(c, reviews_view(filter.resolved), rows);
