@@ -10,6 +10,10 @@
 
 #define REJECTIONS_KEPT 5 /* samples, for each section and kind */
 
+/* The code that is counted as the error of a request that verified, but whose body cannot be read.
+ * The reason alone does not show that, because some signatures are inside the body. */
+#define REJECTION_UNREADABLE "verified but unreadable"
+
 /* A sample displaces only samples of its own kind, so junk cannot hide a provider's requests. */
 enum rejection_kind {
     REJECTION_AUTHENTIC, /* made with one of the endpoint's secrets */

@@ -146,6 +146,13 @@ void report_log_response(const struct request *r)
     log_end(&line);
 }
 
+static bool is_verified_but_unreadable(const struct request *r, enum status status)
+{
+    return r->signature.secret > 0 &&
+           (status == ST_JSON || status == ST_JSON_DEPTH || status == ST_JSON_OBJECT ||
+            status == ST_FORM || status == ST_EVENT_ID);
+}
+
 /* Writes what explains a failure: the error, or the path that no endpoint has. */
 static void describe_cause(const struct request *r, enum status status, char to[COUNTS_ERROR_MAX])
 {
@@ -197,6 +204,8 @@ static void describe_response(const struct request *r, enum status status,
     one->first = one->last = clock_wall();
     if (status == ST_OK)
         reason = outcome_word(r->challenge != NULL ? OUTCOME_IGNORED : r->result.outcome);
+    else if (is_verified_but_unreadable(r, status))
+        snprintf(one->error, sizeof(one->error), REJECTION_UNREADABLE);
     else
         describe_cause(r, status, one->error);
     snprintf(one->reason, sizeof(one->reason), "%s", reason);

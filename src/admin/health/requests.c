@@ -15,7 +15,12 @@ enum { REQUEST_DELAY = 3600 };
 
 /* The further columns of requests_failed and of requests_rejected. */
 enum { FAILED_MISROUTED = RULE_COLUMNS, FAILED_SQLSTATE };
-enum { REJECTED_REASON = RULE_COLUMNS, REJECTED_MISROUTED, REJECTED_BESIDE_SUCCESSES };
+enum {
+    REJECTED_REASON = RULE_COLUMNS,
+    REJECTED_MISROUTED,
+    REJECTED_UNREADABLE,
+    REJECTED_BESIDE_SUCCESSES
+};
 
 enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
 {
@@ -32,7 +37,8 @@ enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
 static void add_rejection(struct health *h, struct finding *f, const char *advice,
                           const char *detail)
 {
-    if (conf_endpoint_removed(h->conf, f->subject) || findings_cover(&h->findings, f))
+    if (conf_endpoint_removed(h->conf, f->subject) ||
+        (f->code == FINDING_DELIVERIES_MISROUTED && findings_cover(&h->findings, f)))
         return;
     f->remedy = REMEDY_REJECTED;
     f->alternative = rule_offer_reconcile(h, f);
@@ -88,6 +94,7 @@ static void classify_rejected(struct health *h, struct finding *f, const struct 
                               int row)
 {
     bool misrouted = db_true(rows, row, REJECTED_MISROUTED);
+    bool unreadable = db_true(rows, row, REJECTED_UNREADABLE);
     const char *reason = db_value(rows, row, REJECTED_REASON);
     const char *advice = rejection_advice(health_endpoint(h, f->subject), reason);
     char second_sender[FINDING_DETAIL_MAX];
@@ -101,8 +108,11 @@ static void classify_rejected(struct health *h, struct finding *f, const struct 
                  advice != NULL ? advice : finding_kinds[FINDING_DELIVERIES_REJECTED].advice);
         advice = second_sender;
     }
+    if (unreadable)
+        advice =
+            "the sender's event was not stored, and its retries will fail too: have the sender correct the body, which must be JSON in UTF-8 or a form, and send the event again";
     f->code = misrouted ? FINDING_DELIVERIES_MISROUTED : FINDING_DELIVERIES_REJECTED;
-    if (misrouted || f->count >= h->thresholds.warn_rejected)
+    if (misrouted || unreadable || f->count >= h->thresholds.warn_rejected)
         add_rejection(h, f, advice, db_value(rows, row, RULE_DETAIL));
 }
 
@@ -211,7 +221,8 @@ enum status evaluate_requests(struct health *h, struct db *db)
                                 classify_failed);
     if (status == ST_OK)
         status = rule_run_parts(h, db, requests_successes_sql,
-                                SQL(requests_rejected, .threshold = INT(HEALTH_REJECTED_MIN)),
+                                SQL(requests_rejected, .threshold = INT(HEALTH_REJECTED_MIN),
+                                    .unreadable = TEXT(REJECTION_UNREADABLE)),
                                 classify_rejected);
     if (status == ST_OK)
         status = rule_run(h, db, requests_failed_tests_sql, NULL, classify_failed_tests);

@@ -71,11 +71,13 @@ SELECT endpoint, extract(epoch FROM min(first_at))::bigint, extract(epoch FROM m
 
 -- name: requests_rejected
 -- Anyone can cause a 4xx response, so this selects only those that probably went to the provider, by
--- endpoint. Three more columns give the latest reason, whether the requests were misrouted (404), and
--- whether that reason was already common while requests still succeeded.
+-- endpoint. Four more columns give the latest reason, whether the requests were misrouted (404), whether they
+-- were verified but unreadable, and whether that reason was already common while requests still succeeded.
+-- $unreadable: the code REJECTION_UNREADABLE.
 -- $threshold: the least number of rejections that is reported.
 counted AS (
-  SELECT endpoint, hour, status, reason, last_error, answers, coalesce(first_at, last_at) AS first_at, last_at
+  SELECT endpoint, hour, status, reason, last_error, answers, coalesce(first_at, last_at) AS first_at, last_at,
+         last_error IS NOT DISTINCT FROM $unreadable AS unreadable
     FROM webhook_answers
    WHERE hour > now() - interval '30 days' AND NOT test AND endpoint <> ''
      AND status BETWEEN 400 AND 499 AND reason <> 'method_not_allowed'
@@ -83,7 +85,7 @@ counted AS (
   -- Successes are not counted by tenant, so a tenant's last success must be read from its receipts.
   -- That is slow, and is done only for the 20 tenants that were rejected last.
   SELECT endpoint FROM counted WHERE strpos(endpoint, '/') > 0 AND last_at > now() - interval '3 days'
-   GROUP BY 1 HAVING sum(answers) >= $threshold OR bool_or(reason = 'element_rejected') ORDER BY max(last_at) DESC LIMIT 20
+   GROUP BY 1 HAVING sum(answers) >= $threshold OR bool_or(reason = 'element_rejected' OR unreadable) ORDER BY max(last_at) DESC LIMIT 20
 ), errors AS (
   SELECT * FROM counted WHERE strpos(endpoint, '/') = 0 OR endpoint IN (TABLE tenants)
 ), affected AS (
@@ -101,17 +103,17 @@ counted AS (
     FROM tenants AS t
 ), rejected AS (
   -- Totals for three periods: since the last success (NULL), the last hour and the last day.
-  SELECT endpoint, status = 404 AS misrouted, period, accepted_at, min(first_at) AS first, max(last_at) AS last,
+  SELECT endpoint, status = 404 AS misrouted, unreadable, period, accepted_at, min(first_at) AS first, max(last_at) AS last,
          sum(answers) AS total, count(DISTINCT hour) AS hours,
          sum(answers) FILTER (WHERE reason NOT IN ('signature_missing', 'length_required')) AS signed,
          (array_agg(concat_ws(': ', reason, last_error) ORDER BY reason <> 'element_rejected', last_at DESC))[1] AS error,
          (array_agg(reason ORDER BY reason <> 'element_rejected', last_at DESC))[1] AS reason
     FROM errors JOIN accepted USING (endpoint), unnest('{NULL,1 hour,1 day}'::interval[]) AS period
    WHERE last_at >= coalesce(now() - period, accepted_at, '-infinity')
-   GROUP BY 1, 2, 3, 4
+   GROUP BY 1, 2, 3, 4, 5
 )
-SELECT DISTINCT ON (endpoint, misrouted)
-       endpoint, extract(epoch FROM first)::bigint, extract(epoch FROM last)::bigint, total, error, reason, misrouted,
+SELECT DISTINCT ON (endpoint, misrouted, unreadable)
+       endpoint, extract(epoch FROM first)::bigint, extract(epoch FROM last)::bigint, total, error, reason, misrouted, unreadable,
        (SELECT sum(answers) >= $threshold
                AND sum(answers) >= 0.25 * (SELECT sum(answers) FROM successes AS a
                                             WHERE a.endpoint = r.endpoint AND hour > accepted_at - interval '1 day')
@@ -127,6 +129,8 @@ SELECT DISTINCT ON (endpoint, misrouted)
  WHERE CASE
          -- The rest of its list verified, and the provider got a success, so one element is enough.
          WHEN reason = 'element_rejected' THEN true
+         -- No retry of such a request can succeed.
+         WHEN unreadable THEN true
          -- Some requests succeed, as when one of two secrets is wrong: the rejections must be a large
          -- share, recent, and spread over the period.
          WHEN period IS NOT NULL
@@ -138,7 +142,7 @@ SELECT DISTINCT ON (endpoint, misrouted)
          -- Unsigned requests count if no request has succeeded, or if they go on for hours.
          ELSE total >= $threshold AND accepted_at IS NULL OR total >= 3 * $threshold AND hours >= $threshold
        END
- ORDER BY endpoint, misrouted, total DESC
+ ORDER BY endpoint, misrouted, unreadable, total DESC
 
 -- name: requests_filtered
 -- Events that an endpoint's livemode or account key excluded, and that no other endpoint applied,
