@@ -111,11 +111,18 @@ const char *cmd_program(void)
     return getenv("SUDO_USER") != NULL ? "sudo hookonce" : "hookonce";
 }
 
-enum status cmd_conf(const char *path, enum conf_need need, struct conf **out)
+static void warn_of_errors(const struct conf *conf)
+{
+    const char *wrong;
+
+    for (int n = 0; (wrong = conf_error_at(conf, n)) != NULL; n++)
+        cmd_warn("%s", wrong);
+}
+
+enum status cmd_conf_quietly(const char *path, enum conf_need need, struct conf **out)
 {
     const struct conf_lookup lookup = {.need = need};
     char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
-    const char *wrong;
     enum status status;
 
     path = conf_choose(path, found);
@@ -126,14 +133,22 @@ enum status cmd_conf(const char *path, enum conf_need need, struct conf **out)
         cmd_warn("or run the command with sudo");
     if (*out == NULL)
         return status;
-    for (int n = 0; (wrong = conf_error_at(*out, n)) != NULL; n++)
-        cmd_warn("%s", wrong);
     if (status == ST_OK && (*out)->log != NULL)
         log_open((*out)->log);
     if (status != ST_OK) {
+        warn_of_errors(*out);
         conf_free(*out);
         *out = NULL;
     }
+    return status;
+}
+
+enum status cmd_conf(const char *path, enum conf_need need, struct conf **out)
+{
+    enum status status = cmd_conf_quietly(path, need, out);
+
+    if (status == ST_OK)
+        warn_of_errors(*out);
     return status;
 }
 

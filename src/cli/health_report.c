@@ -45,7 +45,7 @@ enum status health_report(struct command *c, struct health *health, int seconds,
 {
     enum status status;
 
-    if (c->url == NULL && cmd_conf(c->config, CONF_NO_SECRETS, &c->conf) != ST_OK)
+    if (c->url == NULL && cmd_conf_quietly(c->config, CONF_NO_SECRETS, &c->conf) != ST_OK)
         record_config_error(c->config, health);
     else
         load_from_database(c, health, seconds);

@@ -274,8 +274,11 @@ const char *conf_error_at(const struct conf *conf, int n)
             return conf->endpoints[i].api_error;
     }
     for (int i = 0; i < conf->sink_count; i++) {
-        if (conf->sinks[i].wrong != NULL && n-- == 0)
-            return conf->sinks[i].wrong;
+        const struct conf_sink *s = &conf->sinks[i];
+
+        if (s->wrong != NULL && (s->forwarded == NULL || s->forwarded->wrong != s->wrong) &&
+            n-- == 0)
+            return s->wrong;
     }
     if (conf->alerts.wrong != NULL && n-- == 0)
         return conf->alerts.wrong;

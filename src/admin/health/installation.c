@@ -177,7 +177,10 @@ static void evaluate_config(struct health *h, const struct conf *conf)
             evaluate_api(h, e);
     }
     for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
-        if (s->wrong != NULL)
+        if (s->wrong != NULL && s->forwarded != NULL && s->forwarded->wrong == s->wrong)
+            add_critical(h, FINDING_CONFIG_SECTION, s->name,
+                         "stopped by the same error as its endpoint");
+        else if (s->wrong != NULL)
             add_critical(h, FINDING_CONFIG_SECTION, s->name, s->wrong);
         else if (!conf_sink_files_ok(s, error))
             add_critical(h, FINDING_SECRET_FILE, s->name, error);

@@ -13,9 +13,9 @@ SENDING = set("secret header success_codes success_text ca_file timeout concurre
 OPTIONAL = set("healthz drain idle_poll handler_attempts confine prepare log dashboard_operators base_url"
                " spool_max_size spool_max_files spool_min_free".split())
 
-INVALID = {"secret": "********", "database": "********", "api_key": "file:" + hook.NOWHERE}  # others: ? ?
+INVALID = {"secret": "********", "database": "********", "header": "X Token", "api_key": "file:" + hook.NOWHERE}  # others: ? ?
 # These take any text, so the error is to give them too often.
-ANY_TEXT = set("dashboard_operators command name sendmail event_type reply success_text".split())
+ANY_TEXT = set("dashboard_operators command name sendmail event_type aggregate_type recurring retry_changes reply success_text".split())
 
 
 class Errors(hook.Case):
@@ -28,7 +28,8 @@ class Errors(hook.Case):
 
     def site(self, place=None, line=""):
         """Writes a valid file, with one more line."""
-        sections = {TOP: "", ENDPOINT: hook.ENDPOINT + "\nforward = app", FORWARD: "[forward app]\nurl = " + self.app.url, ALERTS: "[alerts]"}
+        sections = {TOP: "", ENDPOINT: hook.ENDPOINT + "\nforward = app", FORWARD: "[forward app]\nurl = " + self.app.url,
+                    ALERTS: "[alerts]\ncommand = true"}
         if place:
             sections[place] = re.sub(r"\n%s = .*" % line.split()[0], "", sections[place]) + "\n" + line
         self.write_conf(*sections.values())
@@ -73,7 +74,7 @@ class Errors(hook.Case):
             return ("receive send purge", "warning") if key in OPTIONAL else ("", "critical")
         if place == ALERTS or key == "api_key":
             return "receive send purge", "critical"
-        return ("receive purge" if place == FORWARD and key in SENDING else "purge"), "critical"
+        return ("receive purge" if place == FORWARD and key in SENDING | {"url"} else "purge"), "critical"
 
     @hook.long
     def test_every_key(self):
@@ -85,7 +86,14 @@ class Errors(hook.Case):
             with self.subTest(place=place, key=key):
                 self.assertEqual(self.observe(place, line), self.expected(place, key))
                 if place == FORWARD and key in SENDING:
-                    self.assertEqual(self.observe(ENDPOINT, line.replace("secret", "forward_secret")), self.expected(place, key))
+                    inherited = line.replace("secret", "forward_secret").replace("X Token", "X Token: 1")
+                    self.assertEqual(self.observe(ENDPOINT, inherited), self.expected(place, key))
+
+    def test_an_error_is_printed_once(self):
+        self.site(FORWARD, "concurency = 1")
+        for command in "causes", "config":
+            run = self.hookonce(command, code=None)
+            self.assertEqual((run.stdout + run.stderr).count("concurency"), 1, run)
 
     def test_config_still_prints_the_settings(self):
         """The Debian package and the container read them, to migrate and to start."""
