@@ -20,6 +20,7 @@
 #include "inbox/store.h"
 #include "intake.h"
 #include "provider/challenge.h"
+#include "provider/reply.h"
 #include "report.h"
 #include "sites/breaker.h"
 #include "sites/sites.h"
@@ -136,6 +137,8 @@ static void end_request(struct responder *responder, struct request *r)
 
     fill_reply(r);
     report_to_test_sender(r);
+    if (r->reply->status == ST_OK && r->challenge == NULL)
+        r->reply->status = reply_fill(&r->event, r->reply);
     report_log_response(r);
     if (site != NULL && !intake_is_url_check(r))
         report_count_response(r, site->conf, &site->counts);

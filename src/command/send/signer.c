@@ -1,5 +1,6 @@
 #include "signer.h"
 
+#include "body_signature.h"
 #include "cli/cmd.h"
 #include "cli/names.h"
 #include "common/audience.h"
@@ -90,11 +91,11 @@ static enum status given_secret(const char *provider, const char *secret, struct
         buf_text(&text, secret);
     if (status == ST_OK && text.data != NULL) {
         wrong = scheme_secret(policy, text.data);
-        if (wrong == NULL && !scheme_can_sign(policy))
+        if (wrong == NULL && !scheme_can_test(policy))
             wrong =
                 "cannot be used: only the provider can sign, with its private key or inside the body";
         status = wrong != NULL ? cmd_fail(ST_USAGE, "the secret %s", wrong) : ST_OK;
-        if (!scheme_can_sign(policy))
+        if (!scheme_can_test(policy))
             suggest_sample(provider, NULL);
     }
     buf_wipe(&text);
@@ -162,7 +163,7 @@ static enum status configured(struct signer *signer, const char *provider, const
     signer->path = strcmp(e->path, "*") == 0 ? "/" : e->path;
     signer->endpoint = e;
     signer->policy = e->policy;
-    if (scheme_can_sign(&e->policy))
+    if (scheme_can_test(&e->policy))
         return ST_OK;
     status = cmd_fail(
         ST_USAGE, "endpoint %s: only its provider can sign, with a private key or inside the body",
@@ -287,7 +288,9 @@ enum status signer_request(const char *url, const struct scheme_signing *signing
 
     signed_call_init(out);
     buf_text(&out->url, url);
-    if (scheme_reads_body(signing->policy->scheme))
+    if (scheme_can_sign_body(signing->policy))
+        status = body_signature_add(&completed, &out->body);
+    else if (scheme_reads_body(signing->policy->scheme))
         status = sample_add_secret(signing, &out->body);
     else
         buf_add(&out->body, signing->body, signing->len);
