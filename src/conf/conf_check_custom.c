@@ -13,18 +13,22 @@
  * all the same, because content_places rejects one that contains such padding. */
 static const char *forgery(const char *text)
 {
-    const char *last = NULL;
+    const char *last = NULL; /* of the secrets */
+    bool has_content = false, follows_content = false;
 
-    for (const char *at = text; (at = strstr(at, SCHEME_SECRET_PART)) != NULL; at++)
-        last = at;
+    for (const char *at = text; (at = strchr(at, '{')) != NULL; at += strcspn(at, "}")) {
+        if (strncmp(at, SCHEME_SECRET_PART, strlen(SCHEME_SECRET_PART)) == 0) {
+            last = at;
+            follows_content = has_content;
+        } else {
+            has_content = true;
+        }
+    }
     if (last == NULL)
         return "must contain {secret}: anybody can compute a hash without it";
     if (strstr(text, "{crc32}") != NULL)
         return "cannot use {crc32}: anybody can make another body with the same checksum";
-    while ((text = strchr(text, '{')) != last &&
-           strncmp(text, SCHEME_SECRET_PART, strlen(SCHEME_SECRET_PART)) == 0)
-        text++;
-    if (text == last || strstr(last, "{body}") != NULL || strstr(last, "{form}") != NULL)
+    if (!follows_content || strstr(last, "{body}") != NULL || strstr(last, "{form}") != NULL)
         return "must have {secret} after the content: otherwise anybody can extend a signed text";
     return NULL;
 }

@@ -85,6 +85,9 @@ def seeds():
     for path in rb"a\.b", b"items.0.sku", b"items.-1.sku", b"items.sku", b"0..\\", b"items." + 30 * b"9", 250 * b"x":
         yield "path", path + b'\n{"a.b": 1, "0": {"": {"\\\\": null}}, "items": [{"sku": "A"}, [[ ], {"sku": "A"}], 7, {"s\\u006bu": "A"}]}'
     yield "form", b"a=1&b=%C3%A9&a=2&payload=%7B%22x%22%3A1%7D"
+    for vector in json.loads(next(files("tests/data/gateways.json")))["accepted"]:
+        yield "gateway", vector["body"].encode()
+    yield "gateway", b'--b\r\nContent-Disposition: form-data; name="notify_id"\r\n\r\nalgorithm=SHA-256\r\n--b--\r\n'
     small = hook.paid("evt_1")
     yield "fcgi", hook.fcgi_begin() + hook.fcgi_params(hook.signed(small)) + hook.fcgi_stdin(small)
     yield "fcgi", hook.fcgi_record(9, hook.fcgi_pairs({"FCGI_MAX_CONNS": ""}), 0)

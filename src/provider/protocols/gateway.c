@@ -217,11 +217,13 @@ static void przelewy24_write(const struct notification *n, const char *secret, s
     for (const char *const *name = is_refund ? refund : payment; *name != NULL; name++) {
         const char *value = jsonpath_find(n->json, *name);
 
-        buf_format(out, "\"%s\":", *name);
+        add_php_string(*name, strlen(*name), out);
+        buf_text(out, ":");
         add_php_value(value == NULL ? "null" : value, out);
         buf_text(out, ",");
     }
-    buf_text(out, "\"crc\":");
+    add_php_string("crc", strlen("crc"), out);
+    buf_text(out, ":");
     add_php_string(secret, strlen(secret), out);
     buf_text(out, "}");
 }
