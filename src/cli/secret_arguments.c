@@ -1,5 +1,7 @@
 #include "cli/secret_arguments.h"
 
+#include "common/url.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,11 +18,9 @@ static bool is_secret_option(const char *word)
 /* Recognizes scheme://user:password@host, and libpq's keywords password and sslpassword. */
 static bool has_password(const char *word)
 {
-    const char *authority = strstr(word, "://"), *keyword = strstr(word, "password");
-    const char *colon = authority != NULL ? strchr(authority + 1, ':') : NULL;
+    const char *keyword = strstr(word, "password");
 
-    return (colon != NULL && strchr(colon, '@') != NULL) ||
-           (keyword != NULL && strchr(keyword, '=') != NULL);
+    return url_password(word) != NULL || (keyword != NULL && strchr(keyword, '=') != NULL);
 }
 
 /* Returns where the secret part of an argument begins; NULL if it has none. */

@@ -4,6 +4,7 @@
 #include "common/encode.h"
 #include "common/jsontext.h"
 #include "common/unescape.h"
+#include "common/url.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -174,23 +175,21 @@ static void add_path(struct redactor *r, const char *path, bool is_secret)
 
 void redactor_add_url(struct redactor *r, const char *url, bool secret_path)
 {
-    const char *host = url == NULL ? NULL : strstr(url, "://"), *path, *at;
+    struct url parts;
 
-    if (host == NULL)
+    if (url == NULL || !url_has_scheme(url))
         return;
-    host += strlen("://");
-    path = host + strcspn(host, "/?#");
-    at = memrchr(host, '@', (size_t)(path - host));
-    if (at != NULL && at - host <= REDACT_TEXT_MAX) {
+    parts = url_split(url);
+    if (parts.host > parts.login && parts.host - 1 - parts.login <= REDACT_TEXT_MAX) {
         struct canonical login; /* it is sent decoded */
 
-        canonicalize(host, (size_t)(at - host), &login);
+        canonicalize(parts.login, (size_t)(parts.host - 1 - parts.login), &login);
         add(r, login.bytes, login.len, VALUE_MIN);
         add_login(r, login.bytes, login.len);
         explicit_bzero(login.bytes, login.len);
     }
-    add_path(r, path, secret_path);
-    redactor_add_query(r, strpbrk(path, "?#"));
+    add_path(r, parts.path, secret_path);
+    redactor_add_query(r, parts.query[0] != '\0' ? parts.query : NULL);
 }
 
 /* A token may be in a header of any name, so only descriptive headers are exempt. */

@@ -3,6 +3,7 @@
 #include "conf_keys.h"
 
 #include "common/audience.h"
+#include "common/url.h"
 
 #include <limits.h>
 #include <string.h>
@@ -15,8 +16,8 @@ enum { DATABASE_MAX = 65536 }; /* bytes of a connection string, with the NUL */
 static size_t before_comment(const char *line)
 {
     size_t len = strcspn(line, "\r\n"), i = 0;
-    const char *url = strstr(line, "://");
-    bool keywords = url == NULL || url > line + len, quoted = false;
+    const char *login = url_split(line).login;
+    bool keywords = login == line || login > line + len, quoted = false;
 
     for (; i < len; i++) {
         if (keywords && line[i] == '\\' && i + 1 < len)
@@ -44,7 +45,7 @@ static const char *add_to_database(struct conf *conf, const char *text)
     for (; *text != '\0'; text += strcspn(text, "\r\n")) {
         text += strspn(text, " \t\r\n");
         len = before_comment(text);
-        if (len > 0 && whole.len > 0 && strstr(whole.data, "://") == NULL)
+        if (len > 0 && whole.len > 0 && !url_has_scheme(whole.data))
             buf_text(&whole, " ");
         buf_add(&whole, text, len);
     }
@@ -64,12 +65,8 @@ static const char *add_to_database(struct conf *conf, const char *text)
  * string is masked, and the file must not be world-readable. */
 static bool may_hold_password(const char *text)
 {
-    const char *user = strstr(text, "://"), *at = strrchr(text, '@'), *colon;
-
-    if (strstr(text, "assword") != NULL || strstr(text, "PASSWORD") != NULL)
-        return true;
-    colon = user == NULL ? NULL : strchr(user + 3, ':');
-    return at != NULL && colon != NULL && colon < at;
+    return strstr(text, "assword") != NULL || strstr(text, "PASSWORD") != NULL ||
+           url_password(text) != NULL;
 }
 
 static const char *set_database(struct conf_target *t, const char *value)
@@ -247,9 +244,9 @@ static const struct conf_word livemodes[] = {{"both", -1}, {"true", 1}, {"false"
 
 static const char *check_base_url(const char *value)
 {
-    const char *host = conf_is_url(value) ? strstr(value, "://") + 3 : "";
+    const struct url url = url_split(value);
 
-    return strcspn(host, ":/") > 0 && strpbrk(host, " \t?#@") == NULL
+    return conf_is_url(value) && url.port > url.host && strpbrk(value, " \t?#@") == NULL
                ? NULL
                : "must be a URL such as https://example.org, without a login or a query";
 }

@@ -3,6 +3,7 @@
 #include "conf/conf.h"
 
 #include "common/digest.h"
+#include "common/url.h"
 #include "conf/tenant.h"
 #include "conf_keys.h"
 
@@ -131,9 +132,17 @@ bool conf_has_path(const struct conf_endpoint *endpoint)
     return endpoint != NULL && endpoint->path != NULL && strcmp(endpoint->path, "*") != 0;
 }
 
+/* Returns NULL if the URL has no path. */
+static const char *path_of(const char *url)
+{
+    const char *path = url_split(url).path;
+
+    return url_has_scheme(url) && path[0] == '/' ? path : NULL;
+}
+
 const char *conf_url_path(const struct conf *conf, const char *url)
 {
-    const char *host = strstr(url, "://"), *path = host == NULL ? NULL : strchr(host + 3, '/');
+    const char *path = path_of(url);
 
     while (path != NULL && !conf_has_path(conf_route(conf, path)))
         path = strchr(path + 1, '/');
@@ -142,10 +151,10 @@ const char *conf_url_path(const struct conf *conf, const char *url)
 
 const struct conf_endpoint *conf_route_url(const struct conf *conf, const char *url)
 {
-    const char *host = strstr(url, "://"), *path = conf_url_path(conf, url);
+    const char *path = conf_url_path(conf, url);
 
-    if (path == NULL && host != NULL)
-        path = strchr(host + 3, '/');
+    if (path == NULL)
+        path = path_of(url);
     return path == NULL ? NULL : conf_route(conf, path);
 }
 

@@ -1,6 +1,7 @@
 #include "conf/known_secrets.h"
 
 #include "common/clock.h"
+#include "common/url.h"
 #include "conf/tenant.h"
 #include "conf_keys.h"
 #include "provider/request_context.h"
@@ -76,7 +77,7 @@ static void add_own(struct redactor *r, const struct conf_sink *sink)
  * password that is one plain word, such as "postgres", would only be given away by its mask. */
 static void add_database(struct redactor *r, const char *conninfo)
 {
-    const char *at = strstr(conninfo, "password="), *ends = strstr(conninfo, "://") ? "&" : " ";
+    const char *at = strstr(conninfo, "password="), *ends = url_has_scheme(conninfo) ? "&" : " ";
     struct buf password;
     size_t len;
 
@@ -84,11 +85,7 @@ static void add_database(struct redactor *r, const char *conninfo)
         at += strlen("password=");
         ends = *at == '\'' ? "'" : ends;
         at += *at == '\'';
-    } else if ((at = strstr(conninfo, "://")) != NULL) {
-        at += strlen("://");
-        at += strcspn(at, ":@");
-        if (*at++ != ':' || strchr(at, '@') == NULL)
-            return;
+    } else if ((at = url_password(conninfo)) != NULL) {
         ends = "@";
     } else {
         return;

@@ -1,5 +1,6 @@
 #include "conf/route_url.h"
 
+#include "common/url.h"
 #include "http/loopback.h"
 
 #include <ctype.h>
@@ -25,31 +26,20 @@ static const char *header_of(const struct conf_sink *sink, const char *name)
     return NULL;
 }
 
-static const char *authority_of(const char *url)
-{
-    const char *slashes = strstr(url, "://");
-
-    return slashes == NULL ? url : slashes + strlen("://");
-}
-
 const char *route_url_path(const char *url)
 {
-    const char *authority = authority_of(url);
-
-    return authority + strcspn(authority, "/?#");
+    return url_split(url).path;
 }
 
 /* Appends the Host header that a client derives from a URL: without the user and a default port. */
 static void add_host(const char *url, struct buf *out)
 {
-    const char *host = authority_of(url), *end = route_url_path(url), *at;
-    const char *port = strncasecmp(url, "https:", strlen("https:")) == 0 ? ":443" : ":80";
+    const struct url parts = url_split(url);
+    const char *port = url_default_port(&parts);
+    bool is_default = (size_t)(parts.path - parts.port) == strlen(port) &&
+                      strncmp(parts.port, port, strlen(port)) == 0;
 
-    while ((at = memchr(host, '@', (size_t)(end - host))) != NULL)
-        host = at + 1;
-    if ((size_t)(end - host) > strlen(port) && strncmp(end - strlen(port), port, strlen(port)) == 0)
-        end -= strlen(port);
-    buf_add(out, host, (size_t)(end - host));
+    buf_add(out, parts.host, (size_t)((is_default ? parts.port : parts.path) - parts.host));
 }
 
 void route_url(const struct conf_sink *sink, const char *url, struct buf *out)
@@ -60,7 +50,7 @@ void route_url(const struct conf_sink *sink, const char *url, struct buf *out)
     if (proto != NULL)
         buf_format(out, "%s://", proto);
     else
-        buf_add(out, url, (size_t)(authority_of(url) - url));
+        buf_add(out, url, (size_t)(url_split(url).login - url));
     if (host != NULL)
         buf_text(out, host);
     else
@@ -100,16 +90,15 @@ static size_t parent_length(const char *path, bool *found)
 
 bool route_url_probe(const char *url, struct buf *out)
 {
-    const char *authority = authority_of(url), *path = route_url_path(url);
+    const struct url parts = url_split(url);
     bool has_route;
-    size_t parent = parent_length(path, &has_route);
+    size_t parent = parent_length(parts.path, &has_route);
 
-    buf_add(out, url, (size_t)(authority - url));
+    buf_add(out, url, (size_t)(parts.login - url));
     add_host(url, out);
-    buf_add(out, path, parent);
+    buf_add(out, parts.path, parent);
     buf_text(out, "/hookonce-probe");
-    return has_route || path[strcspn(path, "?#")] == '?' ||
-           memchr(authority, '@', (size_t)(path - authority)) != NULL;
+    return has_route || parts.query[0] == '?' || parts.host > parts.login;
 }
 
 /* Compares a URL or path with a configured one, in which {tenant} matches any name. Ignores their
@@ -146,8 +135,7 @@ static void add_normalized(const char *url, const char *given_host, struct buf *
 
         for (char *c = host.data; *c != '\0'; c++)
             *c = (char)tolower((unsigned char)*c);
-        name_len = host.data[0] == '[' ? strcspn(host.data, "]") : 0;
-        name_len += strcspn(host.data + name_len, ":");
+        name_len = (size_t)(url_split(host.data).port - host.data);
         snprintf(name, sizeof(name), "%.*s", (int)name_len, host.data);
         buf_format(out, "%s%s", loopback_is_host(name) ? "localhost" : name, host.data + name_len);
     }

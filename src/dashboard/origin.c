@@ -1,5 +1,7 @@
 #include "origin.h"
 
+#include "common/url.h"
+
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -64,12 +66,13 @@ struct origin origin_served(const struct http_request *request)
 bool origin_hosts(const struct origin *origin, const char *url)
 {
     size_t len = strlen(origin->host);
-    const char *host;
+    struct url parts;
 
     if (url == NULL || (strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0))
         return false;
-    host = url + strcspn(url, "/") + 2;
-    return strcspn(host, "/") == len && strncasecmp(host, origin->host, len) == 0;
+    parts = url_split(url);
+    return (size_t)(parts.path - parts.login) == len &&
+           strncasecmp(parts.login, origin->host, len) == 0;
 }
 
 /* Returns whether the responder is not beside this program, but in the directory above. */

@@ -1,6 +1,7 @@
 #include "http/smtp.h"
 
 #include "common/redact.h"
+#include "common/url.h"
 #include "web_curl.h"
 
 #include <ctype.h>
@@ -53,14 +54,13 @@ static void add_login(const char *login, const char *end, struct buf *out)
  * use the short host name, which strict relays refuse, so the default is the sender's domain. */
 static void add_url(const struct smtp_mail *mail, struct buf *out)
 {
-    const char *login = strstr(mail->url, "://") + strlen("://"), *at = strrchr(login, '@');
-    const char *host = at != NULL ? at : login;
-    size_t len = strcspn(host, "/");
+    const struct url url = url_split_pasted(mail->url);
+    const char *host = url.host > url.login ? url.host - 1 : url.host; /* with the @ */
 
-    buf_add(out, mail->url, (size_t)(login - mail->url));
-    add_login(login, host, out);
-    if (mail->from != NULL && (host[len] == '\0' || host[len + 1] == '\0'))
-        buf_format(out, "%.*s/%s", (int)len, host, strchr(mail->from, '@') + 1);
+    buf_add(out, url.scheme, (size_t)(url.login - url.scheme));
+    add_login(url.login, host, out);
+    if (mail->from != NULL && strlen(url.path) <= 1)
+        buf_format(out, "%.*s/%s", (int)(url.path - host), host, strchr(mail->from, '@') + 1);
     else
         buf_text(out, host);
 }

@@ -8,6 +8,7 @@
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/stop.h"
+#include "common/url.h"
 #include "provider/field.h"
 
 #include <inttypes.h>
@@ -166,10 +167,9 @@ static enum status compare_page(struct reconcile *r, struct provider_event *even
 /* Returns whether url has the scheme and host of the api: the key goes to no other host. */
 static bool is_same_host(const char *api, const char *url)
 {
-    const char *host = strstr(api, "://");
-    size_t len = host == NULL ? 0 : (size_t)(host + 3 - api) + strcspn(host + 3, "/");
+    size_t len = (size_t)(url_split(api).path - api);
 
-    return len > 0 && strncmp(api, url, len) == 0 && url[len] == '/';
+    return url_has_scheme(api) && strncmp(api, url, len) == 0 && url[len] == '/';
 }
 
 /* Writes the URL of the link with rel="next". Returns false without a next page. */

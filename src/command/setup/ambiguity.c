@@ -5,6 +5,7 @@
 
 #include "cli/cmd.h"
 #include "common/text.h"
+#include "common/url.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -79,9 +80,9 @@ static void add_option(struct buf *line, const char *name, const char *value)
 
 static bool has_login(const char *url)
 {
-    const char *host = url != NULL ? strstr(url, "://") + strlen("://") : "";
+    const struct url parts = url_split(url != NULL ? url : "");
 
-    return host[strcspn(host, "@/?#")] == '@';
+    return parts.host > parts.login;
 }
 
 /* The database may have a password, and is the configuration's in any case. The secret is only a

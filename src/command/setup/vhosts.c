@@ -2,6 +2,7 @@
 #include "vhosts.h"
 
 #include "common/text.h"
+#include "common/url.h"
 #include "service.h"
 
 #include <ctype.h>
@@ -195,14 +196,14 @@ void vhosts_release(struct vhosts *hosts)
 /* A site's name counts on the standard ports too, where a proxy may stand in front. */
 bool vhosts_receive(const struct vhosts *hosts, const char *url)
 {
-    const char *start = url + strcspn(url, ":") + strlen("://"), *name;
+    const struct url parts = url_split(url);
+    const char *name;
     int port = strncasecmp(url, "https", 5) == 0 ? 443 : 80;
-    char authority[CONF_PATH_MAX], *login;
+    char authority[CONF_PATH_MAX];
     bool listens = false;
 
-    snprintf(authority, sizeof(authority), "%.*s", (int)strcspn(start, "/?#"), start);
-    login = strrchr(authority, '@');
-    name = split_port(login != NULL ? login + 1 : authority, &port);
+    snprintf(authority, sizeof(authority), "%.*s", (int)(parts.path - parts.host), parts.host);
+    name = split_port(authority, &port);
     for (size_t i = 0; i < hosts->count; i++) {
         const struct vhost *host = &hosts->of[i];
 

@@ -1,4 +1,5 @@
 /* The http sink: posts a message and interprets the response. */
+#include "common/url.h"
 #include "conf/known_secrets.h"
 #include "conf/sink_advice.h"
 #include "conf/tenant.h"
@@ -24,17 +25,10 @@ struct http_attempt {
     char tenant[CONF_TENANT_MAX + 1]; /* "" unless the forward has one */
 };
 
-/* Returns where the host begins in a URL's authority of len bytes. NULL if the port is not a
- * number: the text may then be the start of a password that contains a slash. */
-static const char *host_in(const char *authority, size_t len)
+/* A port that is not a number may be the start of a password that contains a slash. */
+static bool has_valid_port(const struct url *url)
 {
-    const char *end = authority + len, *host = end, *port;
-
-    while (host > authority && host[-1] != '@')
-        host--;
-    port = host + strcspn(host, host[0] == '[' ? "]/?#" : ":/?#");
-    port += strspn(port, "]:0123456789");
-    return port == end ? host : NULL;
+    return url->port + strspn(url->port, ":0123456789") == url->path;
 }
 
 /* Copies as much of a URL as fits, and percent-encodes what is not printable ASCII. */
@@ -56,19 +50,19 @@ static void write_ascii(const char *url, char out[SINK_DESTINATION_MAX])
 void sink_http_destination(const struct conf_sink *sink, const char *tenant,
                            char out[SINK_DESTINATION_MAX])
 {
-    const char *url = sink->policy.url, *authority = strstr(url, "://") + 3;
-    const char *path = authority + strcspn(authority, "/?#");
-    const char *host = host_in(authority, (size_t)(path - authority));
+    const char *url = sink->policy.url;
+    const struct url parts = url_split(url);
     char shown[SCHEME_SECRET_MAX + 1], masked[SINK_DESTINATION_MAX];
     struct redactor secrets;
     struct buf expanded;
     int len;
 
-    if (host == NULL || strlen(url) + strlen("***") >= sizeof(shown))
+    if (!has_valid_port(&parts) || strlen(url) + strlen("***") >= sizeof(shown))
         return;
-    len = snprintf(shown, sizeof(shown), "%.*s%.*s", (int)(authority - url), url,
-                   (int)(path - host), host);
-    snprintf(shown + len, sizeof(shown) - (size_t)len, "%.*s", (int)strcspn(path, "?#"), path);
+    len = snprintf(shown, sizeof(shown), "%.*s%.*s", (int)(parts.login - url), url,
+                   (int)(parts.path - parts.host), parts.host);
+    snprintf(shown + len, sizeof(shown) - (size_t)len, "%.*s", (int)(parts.query - parts.path),
+             parts.path);
     if (conf_is_reference(sink->url.text) && strlen(shown + len) > 1)
         snprintf(shown + len, sizeof(shown) - (size_t)len, "/***");
     redactor_init(&secrets);

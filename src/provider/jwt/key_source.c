@@ -5,6 +5,7 @@
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/log.h"
+#include "common/url.h"
 #include "provider/keyset.h"
 #include "provider/verify/fetch_cache.h"
 
@@ -25,13 +26,13 @@ bool key_source_is_per_key(const struct scheme_policy *policy)
 void key_source_url(const struct scheme_policy *policy, char url[KEY_SOURCE_URL_MAX])
 {
     const char *own = key_source_is_per_key(policy) ? PLAID_URL : policy->scheme->jwt.source;
-    const char *host = strstr(own, "://") + strlen("://"), *api = policy->api;
+    const char *api = policy->api;
 
     if (api == NULL)
         snprintf(url, KEY_SOURCE_URL_MAX, "%s", own);
     else
         snprintf(url, KEY_SOURCE_URL_MAX, "%.*s%s",
-                 (int)strlen(api) - (api[strlen(api) - 1] == '/'), api, host + strcspn(host, "/?"));
+                 (int)strlen(api) - (api[strlen(api) - 1] == '/'), api, url_split(own).path);
 }
 
 static int read_max_age(const char *header)

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
+#include "common/url.h"
 #include "header_name.h"
 #include "provider/event/place.h"
 #include "provider/jwt/jwt_scheme.h"
@@ -188,17 +189,14 @@ static void add_query(struct head *h, const struct scheme_policy *policy,
  * public URL that the signature covers. */
 static void add_public_host(struct head *h, const char *url)
 {
-    char origin[2 * SCHEME_PLACE_MAX], *host = origin;
-    const char *user;
+    const struct url parts = url_split(url);
+    char text[2 * SCHEME_PLACE_MAX];
 
-    snprintf(origin, sizeof(origin), "%s", url);
-    head_set(h, "x-forwarded-proto", strsep(&host, ":"));
-    if (host == NULL)
-        return;
-    host += strspn(host, "/");
-    host[strcspn(host, "/?#")] = '\0';
-    user = strrchr(host, '@');
-    head_set(h, "x-forwarded-host", user == NULL ? host : user + 1);
+    snprintf(text, sizeof(text), "%.*s", (int)strcspn(url, ":"), url);
+    head_set(h, "x-forwarded-proto", text);
+    snprintf(text, sizeof(text), "%.*s", (int)(parts.path - parts.host), parts.host);
+    if (url_has_scheme(url))
+        head_set(h, "x-forwarded-host", text);
 }
 
 static const char *head_variable(void *io, const char *name)

@@ -1,5 +1,6 @@
 #include "scheme_content.h"
 
+#include "common/url.h"
 #include "provider/event/place.h"
 #include "provider/form.h"
 
@@ -84,28 +85,13 @@ enum status content_secret(struct scheme_content *content, const struct scheme *
     return buf_failed(text) || buf_failed(key) ? ST_NOMEM : status;
 }
 
-/* Returns where a URL's host begins. *user: where the user and password before the host begin. */
-static const char *find_host(const char *url, const char **user)
-{
-    const char *begin = strstr(url, "://"), *end, *host;
-
-    *user = begin == NULL ? url : begin + 3;
-    host = *user;
-    end = host + strcspn(host, "/?#");
-    for (const char *c = host; c < end; c++) {
-        if (*c == '@')
-            host = c + 1;
-    }
-    return host;
-}
-
 /* Appends the URL without user and password. */
 static void drop_user(const char *url, struct buf *out)
 {
-    const char *user, *host = find_host(url, &user);
+    const struct url parts = url_split(url);
 
-    buf_add(out, url, (size_t)(user - url));
-    buf_text(out, host);
+    buf_add(out, url, (size_t)(parts.login - url));
+    buf_text(out, parts.host);
 }
 
 /* Appends the URL without #fragment. */
@@ -117,19 +103,12 @@ static void drop_fragment(const char *url, struct buf *out)
 /* Appends the URL without its port, or with the default port if it names none. */
 static void change_port(const char *url, struct buf *out)
 {
-    const char *user, *host = find_host(url, &user), *end = host + strcspn(host, "/?#"),
-                      *port = end;
+    const struct url parts = url_split(url);
 
-    for (const char *c = host; c < end; c++) {
-        if (*c == ']')
-            port = end; /* the colons belong to an IPv6 address */
-        else if (*c == ':')
-            port = c;
-    }
-    buf_add(out, url, (size_t)(port - url));
-    if (port == end)
-        buf_text(out, strncasecmp(url, "https:", 6) == 0 ? ":443" : ":80");
-    buf_text(out, end);
+    buf_add(out, url, (size_t)(parts.port - url));
+    if (parts.port == parts.path)
+        buf_text(out, url_default_port(&parts));
+    buf_text(out, parts.path);
 }
 
 /* Applies a change to each URL in the list, and adds each URL that came out different. */

@@ -1,0 +1,32 @@
+/* url.h: finds the parts of a URL. It decodes, normalizes and rejects nothing, because providers
+ * sign a URL exactly as it is written. */
+#ifndef HOOKONCE_URL_H
+#define HOOKONCE_URL_H
+
+#include "common/compiler.h"
+#include <stdbool.h>
+
+/* Pointers into the URL's text. Each part has its delimiter, and ends where the next one begins.
+ * A part that is absent is empty, and never NULL. */
+struct url {
+    const char *scheme;   /* https:// */
+    const char *login;    /* user:password@ */
+    const char *host;     /* example.org, or [::1] */
+    const char *port;     /* :8443 */
+    const char *path;     /* /shop/notify.php */
+    const char *query;    /* ?order=1 */
+    const char *fragment; /* #top */
+};
+
+struct url url_split(const char *text) MUST_CHECK;
+/* For a URL into which people paste a password without escaping it, as for a database or a mail
+ * server. The login ends at the text's last @, and so may contain / ? and #. */
+struct url url_split_pasted(const char *text) MUST_CHECK;
+
+bool url_has_scheme(const char *text) MUST_CHECK;
+/* Returns where the password begins in a pasted URL; NULL if there is none, or no scheme. */
+const char *url_password(const char *text) MUST_CHECK;
+/* Returns ":443" for https, and otherwise ":80". */
+const char *url_default_port(const struct url *url) MUST_CHECK;
+
+#endif

@@ -1,0 +1,49 @@
+#include "common/url.h"
+
+#include <string.h>
+#include <strings.h>
+
+/* login_ends: the characters that a login cannot contain. */
+static struct url split(const char *text, const char *login_ends)
+{
+    const char *slashes = strstr(text, "://");
+    struct url url = {.scheme = text, .login = slashes != NULL ? slashes + strlen("://") : text};
+
+    url.host = url.login + strcspn(url.login, login_ends);
+    while (url.host > url.login && url.host[-1] != '@')
+        url.host--;
+    url.port = url.host + (url.host[0] == '[' ? strcspn(url.host, "]/?#") : 0);
+    url.port += strcspn(url.port, ":/?#");
+    url.path = url.port + strcspn(url.port, "/?#");
+    url.query = url.path + strcspn(url.path, "?#");
+    url.fragment = url.query + strcspn(url.query, "#");
+    return url;
+}
+
+struct url url_split(const char *text)
+{
+    return split(text, "/?#");
+}
+
+struct url url_split_pasted(const char *text)
+{
+    return split(text, "");
+}
+
+bool url_has_scheme(const char *text)
+{
+    return url_split(text).login > text;
+}
+
+const char *url_password(const char *text)
+{
+    const struct url url = url_split_pasted(text);
+    const char *colon = memchr(url.login, ':', (size_t)(url.host - url.login));
+
+    return url.login > text && colon != NULL ? colon + 1 : NULL;
+}
+
+const char *url_default_port(const struct url *url)
+{
+    return strncasecmp(url->scheme, "https:", strlen("https:")) == 0 ? ":443" : ":80";
+}
