@@ -23,11 +23,17 @@ enum {
 /* The columns, for printing. */
 extern const struct view timeline_view;
 
+/* How the steps are written. */
+enum timeline_form {
+    TIMELINE_FULL,
+    TIMELINE_BRIEF, /* a forward's success is one step, with its response and its confirmation */
+    TIMELINE_JSON   /* in the wording that scripts rely on */
+};
+
 /* Loads the event's receipts with their history, one row for each endpoint. endpoint NULL: all
- * endpoints. for_json: the steps have the wording that scripts rely on. The caller frees the rows.
- */
-enum status timeline_load(struct db *db, const char *event_id, const char *endpoint, bool for_json,
-                          struct db_rows **rows) MUST_CHECK;
+ * endpoints. The caller frees the rows. */
+enum status timeline_load(struct db *db, const char *event_id, const char *endpoint,
+                          enum timeline_form form, struct db_rows **rows) MUST_CHECK;
 
 /* Columns of timeline_reviews. The age is in seconds; the note is "" if there is none. */
 enum {

@@ -31,6 +31,7 @@ struct view {
     const char *none;                  /* printed instead of an empty table */
     const char *with;                  /* text before SELECT: WITH ...; may be NULL */
     const char *spare;            /* titles left out of a narrow table: "|del|att|"; may be NULL */
+    const char *stand_in;         /* the title that only such a table has; may be NULL */
     const struct sql_part *parts; /* chosen at run time, as for sql_expand; may be NULL */
 };
 

@@ -35,6 +35,9 @@ struct text_column {
     int right;    /* align right, as numbers */
     int shrinks;  /* may be cut when the table is too wide */
     int spare;    /* left out before columns are cut, the last one first */
+    int stand_in; /* shown only if a spare column is left out */
+    int whole;    /* of one column at most: moves to a line below instead of being cut */
+    int yields;   /* left out to make room for that column, the first one first */
     int own_line; /* the last column: moves to a line below if too little would be seen */
 };
 

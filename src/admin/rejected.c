@@ -28,7 +28,7 @@ static const struct view_column columns[] = {
 const struct view rejected_view = {
     .columns = columns,
     .none = "no rejected requests",
-    .spare = "|kind|bytes|",
+    .spare = "|bytes|",
 };
 
 enum status rejected_list(struct db *db, const struct rejected_filter *filter,

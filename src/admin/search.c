@@ -17,11 +17,13 @@ static const struct view_column columns[] = {
     {"endpoint", "endpoint", "endpoint", VIEW_TEXT},
     {"state", "state", "state", VIEW_WORD},
     {booked_sql, "booked", "ledger", VIEW_TEXT},
+    {"greatest(extract(epoch FROM now() - received_at), 0)::bigint", NULL, "age", VIEW_AGE},
     {"last_error", "last_error", "last error", VIEW_LINE},
     {0},
 };
 
-const struct view search_view = {.columns = columns, .none = "no matching events"};
+const struct view search_view = {
+    .columns = columns, .none = "no matching events", .spare = "|received|", .stand_in = "age"};
 
 /* Events that got only 5xx responses, in the shape of receipts with the state "not stored". */
 static const char failures_sql[] =

@@ -56,15 +56,16 @@ static const struct view_column columns[] = {
 
 const struct view timeline_view = {.columns = columns, .from = timeline_from_sql};
 
-enum status timeline_load(struct db *db, const char *event_id, const char *endpoint, bool for_json,
-                          struct db_rows **rows)
+enum status timeline_load(struct db *db, const char *event_id, const char *endpoint,
+                          enum timeline_form form, struct db_rows **rows)
 {
-    return attempts_select(db, &timeline_view,
-                           PARAMS(timeline,
-                                  .filters = EVENTS_FILTERS(&(struct events_filter){
-                                      .endpoint = endpoint, .ids = event_id}),
-                                  .for_json = BOOL(for_json)),
-                           rows);
+    return attempts_select(
+        db, &timeline_view,
+        PARAMS(timeline,
+               .filters =
+                   EVENTS_FILTERS(&(struct events_filter){.endpoint = endpoint, .ids = event_id}),
+               .for_json = BOOL(form == TIMELINE_JSON), .brief = BOOL(form == TIMELINE_BRIEF)),
+        rows);
 }
 
 enum status timeline_reviews(struct db *db, const char *event_id, const char *endpoint,

@@ -1,7 +1,7 @@
 -- The statements of timeline.c. Those before timeline_subjects are pieces of timeline_view.
 
 -- import: admin/sql_parts.sql
--- set: timeline filters $for_json
+-- set: timeline filters $for_json $brief
 
 -- name: attempt_scheduled
 -- A part: available_at is the time of a next attempt. It is infinity for a dead letter or a blocked forward, in
@@ -73,6 +73,7 @@ CASE WHEN $for_json OR sink <> split_part(i.endpoint, '/', 1) THEN sink ELSE 'th
 -- A column: all that happened to the receipt i, in order of time, as JSON. In JSON output ($for_json) a step has no
 -- code, so scripts match its wording, which therefore must not change. Otherwise a step has a kind: a word of its own,
 -- or the state of its receipt, message or forward; and a repeated error is shown once.
+-- With $brief, one step tells of a forward's response, its confirmation and its delivery.
 -- The current state of an unsent message (step 7) comes last. It has no time, except in JSON output, where every step
 -- has one: that of its last failure, or else when it was queued. The same goes for a note on omitted attempts (4.1).
 (WITH history AS (
@@ -100,13 +101,14 @@ CASE WHEN $for_json OR sink <> split_part(i.endpoint, '/', 1) THEN sink ELSE 'th
     FROM messages AS m LEFT JOIN forwards USING (id), LATERAL :attempts_replayed AS a
 ), confirmations AS (
   -- A resend with the same key keeps its mark, which is then shown once.
-  SELECT application, applied_at, EXISTS (SELECT FROM hookonce_applied WHERE message = id) AS marked FROM forwards
-  UNION SELECT application, confirmed_at, marked FROM replayed
+  SELECT id, application, applied_at, EXISTS (SELECT FROM hookonce_applied WHERE message = id) AS marked FROM forwards
+  UNION SELECT message_id, application, confirmed_at, marked FROM replayed
 ), successes AS (
-  SELECT published_at, :timeline_receiver AS receiver, attempts, response, response_status, response_ms
-    FROM messages WHERE response_ms IS NOT NULL AND last_error IS NULL
+  SELECT id, published_at, :timeline_receiver AS receiver, attempts, response, response_status, response_ms,
+         (SELECT applied_at FROM forwards WHERE id = m.id)
+    FROM messages AS m WHERE response_ms IS NOT NULL AND last_error IS NULL
   UNION ALL
-  SELECT delivered_at, receiver, attempt, nullif(error, ''), status, duration_ms
+  SELECT message_id, delivered_at, receiver, attempt, nullif(error, ''), status, duration_ms, confirmed_at
     FROM replayed WHERE status IS NOT NULL OR duration_ms > 0 OR error <> ''
 ), failures AS (
   -- A series is a run of consecutive attempts with one error, apart from the time that the error says they took.
@@ -166,16 +168,19 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
           FROM messages JOIN standing USING (id) WHERE id NOT IN (SELECT id FROM forwards)
         UNION ALL
         SELECT created_at, 4, NULL, format('forward to %s queued', receiver) FROM forwards
+         WHERE NOT ($brief AND created_at = i.received_at)
         UNION ALL
         SELECT applied_at, 4.9, 'applied',
                application || CASE WHEN NOT $for_json THEN ' confirmed its commit'
                                    WHEN marked THEN ' committed hookonce_once'
                                    ELSE ' confirmed the key in Hookonce-Applied' END
-          FROM confirmations WHERE applied_at IS NOT NULL
+          FROM confirmations AS c WHERE applied_at IS NOT NULL
+           AND NOT EXISTS (SELECT FROM successes WHERE $brief AND (id, applied_at) = (c.id, c.applied_at))
         UNION ALL
         SELECT delivered_at, 5, 'processed',
                format(CASE WHEN $for_json THEN 'forward to %s delivered' ELSE 'delivered to %s' END, receiver) || ', attempt ' || attempt
           FROM replayed WHERE receiver IS NOT NULL
+           AND NOT EXISTS (SELECT FROM successes WHERE $brief AND (id, published_at) = (message_id, delivered_at))
         UNION ALL
         SELECT delivered_at, 5, STATE_DELIVERED,
                format(CASE WHEN $for_json THEN '%s has %s' ELSE '%s received %s' END, string_agg(sink, ', ' ORDER BY lease_token), event_type)
@@ -200,6 +205,7 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
                       CASE WHEN $for_json OR NOT EXISTS (SELECT FROM attempts WHERE message_id = id AND error = last_error)
                            THEN ': ' || nullif(last_error, 'skipped') END)
           FROM forwards JOIN standing USING (id)
+         WHERE NOT EXISTS (SELECT FROM successes WHERE $brief AND state = 'processed' AND (id, published_at) = (forwards.id, at))
         UNION ALL
         SELECT i.last_delivery_at, 6, 'duplicate',
                format(CASE WHEN $for_json THEN 'delivered again, %s times by now'
@@ -212,7 +218,13 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
         UNION ALL
         SELECT published_at, 4.8, 'response', format('forward to %s: attempt %s succeeded', receiver, attempts), response,
                concat_ws(', ', 'status ' || response_status, response_ms || ' ms')
-          FROM successes WHERE NOT $for_json) AS steps,
+          FROM successes WHERE NOT $for_json AND NOT $brief
+        UNION ALL
+        SELECT published_at, 5, CASE WHEN applied_at IS NULL THEN 'response' ELSE 'applied' END,
+               format('delivered to %s, attempt %s', receiver, attempts), response,
+               concat_ws(', ', 'status ' || response_status, response_ms || ' ms')
+               || CASE WHEN applied_at IS NULL THEN '' ELSE '; the application confirmed its commit' END
+          FROM successes WHERE $brief) AS steps,
        to_char(at AT TIME ZONE 'UTC', :iso_time_format) AS utc)
 
 -- name: timeline_subjects

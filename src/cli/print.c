@@ -103,6 +103,9 @@ void view_print_table(const struct view *view, const struct db_rows *rows)
             .right = c->kind == VIEW_NUMBER || c->kind == VIEW_AGE,
             .shrinks = c->kind == VIEW_TEXT || c->kind == VIEW_JSON || c->kind == VIEW_LINE,
             .spare = is_spare(view, c->title),
+            .stand_in = view->stand_in != NULL && strcmp(c->title, view->stand_in) == 0,
+            .whole = strcmp(c->title, "type") == 0, /* types often differ only at their end */
+            .yields = text_has_word("endpoint aggregate att deliveries age", c->title),
             .own_line = c->kind == VIEW_LINE,
         };
         shown.place[count++] = i;

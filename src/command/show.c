@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Prints the matching failures, ahead of the receipts that the caller has found. Returns true if
  * the caller has nothing left to print: there are only failures, or *status is an error. */
@@ -145,27 +146,44 @@ static void print_how_to_send(const struct db_rows *rows, int row)
     print_clean(retry.command);
 }
 
-static void print_receipt(const struct db_rows *rows, int row)
+static void print_history(const struct db_rows *rows, int row)
 {
-    for (int i = 0; i < TIMELINE_REQUEST; i++) {
+    for (int i = 0; i < TIMELINE_STEPS; i++) {
         const char *value = view_cell(&timeline_view, rows, row, i);
-        bool blank = i == TIMELINE_PAYLOAD && db_true(rows, row, TIMELINE_REDACTED);
 
         if (value == NULL || timeline_view.columns[i].title == NULL)
             continue;
         printf("%-13s", timeline_view.columns[i].title);
-        if (i == TIMELINE_STEPS) {
-            puts("");
-            timeline_steps(value, print_step, NULL);
-            print_how_to_send(rows, row);
-            continue;
-        }
-        if (i == TIMELINE_PAYLOAD && !blank)
-            puts("");
-        print_clean(blank ? "redacted by purge or erase" : value);
+        print_clean(value);
+    }
+    printf("%-13s\n", "timeline");
+    timeline_steps(db_value(rows, row, TIMELINE_STEPS), print_step, NULL);
+    print_how_to_send(rows, row);
+}
+
+static void print_content(const struct db_rows *rows, int row)
+{
+    if (db_true(rows, row, TIMELINE_REDACTED)) {
+        printf("%-13s%s\n", "payload", "redacted by purge or erase");
+    } else {
+        printf("%-13s\n", "payload");
+        print_clean(db_value(rows, row, TIMELINE_PAYLOAD));
     }
     print_request(db_value(rows, row, TIMELINE_REQUEST));
     print_variants(db_value(rows, row, TIMELINE_VARIANTS));
+}
+
+/* A terminal shows the end of a long output, and a pager or a file its beginning. The history goes
+ * where it is seen. */
+static void print_receipt(const struct db_rows *rows, int row)
+{
+    if (isatty(STDOUT_FILENO)) {
+        print_content(rows, row);
+        print_history(rows, row);
+    } else {
+        print_history(rows, row);
+        print_content(rows, row);
+    }
 }
 
 static enum status print_reviews(const struct command *c)
@@ -200,7 +218,8 @@ static enum status show_run(struct command *c)
     enum status status;
 
     (void)names_warn_endpoint(c, c->value[ENDPOINT]);
-    status = timeline_load(c->db, c->args[0], c->value[ENDPOINT], c->json, &rows);
+    status = timeline_load(c->db, c->args[0], c->value[ENDPOINT],
+                           c->json ? TIMELINE_JSON : TIMELINE_FULL, &rows);
     if (status != ST_OK)
         return status;
     if (print_failures(c, &failed, rows, &status)) {

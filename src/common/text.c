@@ -165,12 +165,41 @@ static void fit_columns(const struct text_column *columns, int count, int width,
 
     if (columns[last].own_line && l->widths[last] > TELLING)
         too_long = l->widths[last] - TELLING;
+    for (int c = 0; c < count; c++) {
+        if (columns[c].stand_in && l->total - too_long - l->widths[c] - 2 <= width)
+            take_out(l, c, OUT);
+    }
     for (int c = last; c >= 0 && l->total - too_long > width; c--) {
         if (columns[c].spare)
             take_out(l, c, OUT);
     }
     if (columns[last].own_line && l->total - too_long > width)
         take_out(l, last, BELOW);
+}
+
+static void yield_room(const struct text_column *columns, int count, int width, struct layout *l)
+{
+    for (int c = 0; c < count && l->total > width; c++) {
+        if (columns[c].yields && l->widths[c] >= 0)
+            take_out(l, c, OUT);
+    }
+}
+
+/* Makes room for a column that must stay whole: beside the others if that is possible, or else
+ * below them. A last column that is still in its row gives up the room by being cut. */
+static void fit_whole(const struct text_column *columns, int count, int width, struct layout *l)
+{
+    struct layout beside = *l;
+    int whole = 0;
+
+    while (whole < count && !columns[whole].whole)
+        whole++;
+    if (whole == count || (columns[count - 1].own_line && l->widths[count - 1] >= 0))
+        return;
+    yield_room(columns, count, width, &beside);
+    if (beside.total > width)
+        take_out(l, whole, BELOW);
+    yield_room(columns, count, width, l);
 }
 
 /* Narrows the columns that may shrink, the widest first, until the table fits. */
@@ -180,7 +209,7 @@ static void shrink(const struct text_column *columns, int count, int width, stru
         int widest = -1;
 
         for (int c = 0; c < count; c++) {
-            if (columns[c].shrinks && l->widths[c] > NARROWEST &&
+            if (columns[c].shrinks && !columns[c].whole && l->widths[c] > NARROWEST &&
                 (widest < 0 || l->widths[c] > l->widths[widest]))
                 widest = c;
         }
@@ -231,11 +260,14 @@ void text_table(FILE *to, const struct text_column *columns, int count,
         return;
     measure(columns, count, rows, &l);
     fit_columns(columns, count, width, &l);
+    fit_whole(columns, count, width, &l);
     shrink(columns, count, width, &l);
     for (int row = -1; row < rows->count; row++) {
         print_row(to, columns, count, &l, rows, row);
-        if (row >= 0 && l.widths[count - 1] == BELOW)
-            print_below(to, text_cell(rows, row, count - 1), width);
+        for (int c = 0; row >= 0 && c < count; c++) {
+            if (l.widths[c] == BELOW)
+                print_below(to, text_cell(rows, row, c), width);
+        }
     }
 }
 

@@ -33,7 +33,7 @@ static const struct kind {
 } kinds[] = {
     {"received", .note = "Stored in the inbox"},
     {"attempt", .badge = "Failed", .tone = TONE_BAD},
-    {"response", .badge = "Succeeded", .tone = TONE_GOOD},
+    {"response", .badge = "Delivered", .tone = TONE_GOOD},
     {"booked", "Same transaction as the receipt", "Committed", .tone = TONE_GOOD},
     {"applied", "In the application's own transaction", "Applied once", .tone = TONE_GOOD},
     {"contradiction", "Replay it, or resolve its review", "Needs review", .tone = TONE_WARN},
@@ -467,7 +467,7 @@ static enum status show_event(struct page *p, const char *id, bool payload)
     const char *title = id[0] != '\0' ? id : "Event";
     struct db_rows *rows;
     int failures = 0;
-    enum status status = timeline_load(p->db, id, NULL, false, &rows);
+    enum status status = timeline_load(p->db, id, NULL, TIMELINE_BRIEF, &rows);
 
     if (status != ST_OK)
         return status;

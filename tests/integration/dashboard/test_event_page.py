@@ -61,7 +61,7 @@ class EventPage(Case):
         self.do(yes="1", note="x", **self.buttons("event?id=evt_1")["Replay event"])
         self.forward(status=(200, {}, b"order 2"))
         self.assertRegex(self.ask("event?id=evt_1").body.decode(),
-                         r"(?s)order 1.*status 201.*delivered to the application.*by anna.*order 2.*status 200.*delivered to the application")
+                         r"(?s)delivered to the application.*order 1.*status 201.*by anna.*delivered to the application.*order 2.*status 200")
 
     @hook.long
     def test_a_replay_runs_the_handler(self):

@@ -120,6 +120,21 @@ class Browser:
         return self.ask("[...document.querySelectorAll('html, .card')].filter(e => e.scrollWidth > Math.min(%d, e.clientWidth + 1))"
                         ".map(e => `overflow of ${e.tagName}: ${e.scrollWidth}`)" % width)
 
+    def broken_words(self, pattern):
+        """The visible matches of a regular expression that are split across lines."""
+        return self.ask("""(pattern => {
+            const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT), range = new Range(), broken = [];
+            while (texts.nextNode()) {
+                for (const match of texts.currentNode.data.matchAll(new RegExp(pattern, 'g'))) {
+                    range.setStart(texts.currentNode, match.index);
+                    range.setEnd(texts.currentNode, match.index + match[0].length);
+                    if (texts.currentNode.parentElement.checkVisibility() && new Set([...range.getClientRects()].map(r => r.top)).size > 1)
+                        broken.push(match[0]);
+                }
+            }
+            return broken;
+        })(%s)""" % json.dumps(pattern))
+
     def violations(self):
         """What axe-core finds, best practices included."""
         if not self.ask("'axe' in window"):
