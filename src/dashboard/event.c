@@ -275,7 +275,7 @@ static void add_withheld(struct page *p, const char *request)
     buf_release(&json);
 }
 
-static void add_payload(struct page *p, const struct shown *e)
+static void add_context(struct page *p, const struct shown *e)
 {
     const char *stored = column(e, TIMELINE_REQUEST);
     struct json_object *request = stored != NULL ? json_tokener_parse(stored) : NULL;
@@ -284,7 +284,13 @@ static void add_payload(struct page *p, const struct shown *e)
     add_pairs(p, "Query (not signed)", json_object_object_get(request, "query"));
     json_object_put(request);
     add_withheld(p, stored);
+}
+
+static void add_payload(struct page *p, const struct shown *e)
+{
+    ui_card(&p->html, "Payload");
     html_payload(&p->html, column(e, TIMELINE_PAYLOAD));
+    ui_card_end(&p->html);
 }
 
 static void offer_payload(struct page *p, const struct shown *e)
@@ -426,7 +432,7 @@ static enum status add_receipt(struct page *p, const struct shown *e)
     if (status != ST_OK)
         return status;
     if (e->row > 0)
-        html_element(&p->html, "h2", column(e, TIMELINE_TYPE));
+        html_name(&p->html, "h2", column(e, TIMELINE_TYPE));
     add_links(p, e, subjects);
     db_rows_free(subjects);
     if (e->row == 0)
@@ -435,10 +441,12 @@ static enum status add_receipt(struct page *p, const struct shown *e)
     add_timeline(p, e);
     ui_card(&p->html, "Request");
     add_facts(p, e);
-    (e->payload ? add_payload : offer_payload)(p, e);
+    (e->payload ? add_context : offer_payload)(p, e);
     ui_card_end(&p->html);
     buf_text(&p->html, "</div>\n");
     add_variants(p, e->receipt, column(e, TIMELINE_VARIANTS), e->payload);
+    if (e->payload)
+        add_payload(p, e);
     return status;
 }
 

@@ -47,7 +47,7 @@ static void add_choice(struct page *p, const char *value, const char *label, con
     buf_text(&p->html, "<option value=\"");
     html_value(&p->html, value);
     buf_text(&p->html, chosen != NULL && strcmp(value, chosen) == 0 ? "\" selected>" : "\">");
-    html_text(&p->html, label);
+    html_plain(&p->html, label);
     buf_text(&p->html, "</option>");
 }
 

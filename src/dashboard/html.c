@@ -9,7 +9,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TEXT_MAX = 300 }; /* characters shown of an untrusted text */
+enum {
+    TEXT_MAX = 300, /* characters shown of an untrusted text */
+    TEXT_BYTES = TEXT_MAX * 4 + 8,
+    LONG_WORD = 30 /* characters that may not fit a phone's line */
+};
+
+#define ID_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
 extern const char style_css[];
 
@@ -21,7 +27,7 @@ void html_begin(struct buf *page, const char *title, int seconds)
     if (seconds > 0)
         buf_format(page, "<meta http-equiv=\"refresh\" content=\"%d\">\n", seconds);
     buf_text(page, "<title>");
-    html_text(page, title);
+    html_plain(page, title);
     buf_format(page, "</title>\n<style>%s</style>\n</head>\n<body>\n", style_css);
 }
 
@@ -69,14 +75,55 @@ void html_value(struct buf *page, const char *text)
     }
 }
 
-void html_text(struct buf *page, const char *text)
+void html_plain(struct buf *page, const char *text)
 {
-    char clean[TEXT_MAX * 4 + 8];
+    char clean[TEXT_BYTES];
 
     if (text == NULL)
         return;
     text_clean(clean, sizeof(clean), text, TEXT_MAX, 0);
     html_value(page, clean);
+}
+
+/* A digit tells an id from a long name, whose end must stay visible. */
+static bool is_long_id(const char *word, size_t len)
+{
+    return len >= LONG_WORD && strcspn(word, "0123456789") < len;
+}
+
+static void add_words(struct buf *page, const char *text, bool wraps_at_dots)
+{
+    char clean[TEXT_BYTES];
+
+    text_clean(clean, sizeof(clean), text != NULL ? text : "", TEXT_MAX, 0);
+    for (const char *at = clean; *at != '\0';) {
+        size_t len = strspn(at, ID_CHARACTERS);
+
+        if (is_long_id(at, len))
+            buf_format(page, "<span class=\"clip\" title=\"%.*s\">%.*s</span>", (int)len, at,
+                       (int)len, at);
+        else if (len > 0)
+            buf_add(page, at, len);
+        else if (*at == '.' && wraps_at_dots)
+            buf_text(page, ".<wbr/>");
+        else
+            html_value(page, (const char[]){*at, '\0'});
+        at += len > 0 ? len : 1;
+    }
+}
+
+void html_text(struct buf *page, const char *text)
+{
+    add_words(page, text, false);
+}
+
+void html_name(struct buf *page, const char *tag, const char *text)
+{
+    if (text == NULL)
+        return;
+    buf_format(page, "<%s>", tag);
+    add_words(page, text, strcspn(text, " ") >= LONG_WORD);
+    buf_format(page, "</%s>", tag);
 }
 
 void html_element(struct buf *page, const char *tag, const char *text)
@@ -111,9 +158,9 @@ void html_payload(struct buf *page, const char *text)
         buf_starve(page);
         return;
     }
-    buf_text(page, "<pre>");
+    buf_text(page, "<div class=\"payload\" tabindex=\"0\"><pre>");
     html_lines(page, shown);
-    buf_text(page, "</pre>\n");
+    buf_text(page, "</pre></div>\n");
     if (text[strlen(shown)] != '\0')
         buf_text(page, "<p>The rest is too long for this page: "
                        "<code>hookonce show</code> prints it.</p>\n");

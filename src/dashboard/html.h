@@ -19,7 +19,11 @@ void html_end(struct buf *page);
 void html_policy(struct buf *headers);
 
 /* Adds a text, cut after 300 characters; NULL adds nothing. */
+void html_plain(struct buf *page, const char *text);
+/* Likewise, where markup is allowed: a long id is clipped to its line instead of being broken. */
 void html_text(struct buf *page, const char *text);
+/* Like html_element, for a text that may be an event type. A long type wraps at its dots. */
+void html_name(struct buf *page, const char *tag, const char *text);
 /* Adds a text inside a tag; NULL adds nothing. */
 void html_element(struct buf *page, const char *tag, const char *text);
 /* Adds a whole text with its line feeds. */

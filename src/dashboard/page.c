@@ -82,7 +82,7 @@ void page_begin(struct page *p, const char *title, const char *heading, int seco
             &p->html, TONE_INFO,
             "This database is a read-only standby and may lag behind. Actions and payload views are "
             "written to the audit log, so they need the dashboard of the primary.");
-    html_element(&p->html, "h1", heading);
+    html_name(&p->html, "h1", heading);
     buf_text(&p->html, "\n");
 }
 

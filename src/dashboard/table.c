@@ -23,15 +23,15 @@ static const struct style {
     bool by_source; /* leads to the source event instead, if the view has that column */
     bool in_lead;   /* shown below the event type, if the view has one */
 } styles[] = {
-    {"event_type", .class = "lead"},
+    {"event_type", .class = "lead type"},
     {"event_id", .class = "id", .link = "event?id", .by_source = true, .in_lead = true},
     {"id", .class = "id", .by_source = true, .in_lead = true},
     {"last_error", .class = "id bad", .in_lead = true, .ditto = "same error as above"},
     {"last error", .class = "id bad", .in_lead = true, .ditto = "same error as above"},
     {"state", .class = "state", .badge = true},
     {"status", .class = "state", .badge = true},
-    {"about", .class = "minor", .link = "about?id"},
-    {"aggregate_id", .title = "subject", .link = "about?id"},
+    {"about", .class = "subject minor", .link = "about?id"},
+    {"aggregate_id", .title = "subject", .class = "subject", .link = "about?id"},
     {"invoice", .class = "lead", .link = "about?id"},
     {"customer", .link = "about?id"},
     {"endpoint", .link = "events?endpoint"},
@@ -200,7 +200,7 @@ static void add_cell(struct page *p, const struct view *view, const struct db_ro
         return;
     html_cell(&p->html, style.title, style.class != NULL ? style.class : class);
     if (i == table_column(view, "event_type")) {
-        html_element(&p->html, "b", value);
+        html_name(&p->html, "b", value);
         add_lead_lines(p, view, rows, row);
     } else if (value[0] != '\0') {
         add_content(p, view, rows, row, i);

@@ -158,7 +158,9 @@ void ui_chart(struct buf *out, const struct ui_chart *chart)
 {
     buf_format(out, "<div><svg viewBox=\"0 0 %d %d\" role=\"img\" preserveAspectRatio=\"none\">",
                chart->count * BAR_STEP, BAR_HEIGHT + 2 * MARK_HEIGHT);
-    html_element(out, "title", chart->summary);
+    buf_text(out, "<title>");
+    html_plain(out, chart->summary);
+    buf_text(out, "</title>");
     add_bars(out, chart->bars, chart->count);
     buf_text(out, "</svg><div class=\"axis\">");
     for (const char *const *label = chart->axis; label != NULL && *label != NULL; label++)
