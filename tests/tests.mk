@@ -3,7 +3,7 @@
 
 # Debian's packages, by what uses them. The suites of make debian need only CORE_TEST_PACKAGES. git and libinih-dev build
 # earlier releases for the upgrade tests.
-CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist curl faketime strace procps openssl php-cli
+CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist python3-psycopg curl faketime strace procps openssl php-cli
 TEST_PACKAGES = $(CORE_TEST_PACKAGES) apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd mandoc jq
 SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch cron mmdebstrap buildah iproute2 \
 	patroni python3-etcd etcd-server haproxy logrotate \
@@ -13,6 +13,9 @@ SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-djan
 	python3-mysqldb ruby-railties ruby-activerecord ruby-mysql2 ruby-pg ruby-sqlite3 puma prometheus-alertmanager docker-registry
 STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
 LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer rubocop
+
+# For the scripts that import psycopg. Another python3 on the PATH, such as pyenv's, does not see the system's packages.
+PYTHON = $(or $(wildcard /usr/bin/python3),python3)
 
 .PHONY: test test-long test-slow test-all test-boot test-programs test-deps slow-deps unit faults soak fuzz coverage asan \
 	matrix debian mutants bench
@@ -177,10 +180,10 @@ run-cluster: deps ## run a Patroni cluster on loopback, kill its leader under lo
 bench: test-deps ## run the benchmarks
 	@tests/packages.sh gnuplot-nox
 	@+$(SUBMAKE) all $(B)/load $(B)/delay $(B)/empty.fcgi $(B)/connect
-	@B=$(B) python3 tests/bench/bench.py $(BENCH)
-	@$(if $(BENCH),,B=$(B) python3 tests/bench/outbox.py)
+	@B=$(B) $(PYTHON) tests/bench/bench.py $(BENCH)
+	@$(if $(BENCH),,B=$(B) $(PYTHON) tests/bench/outbox.py)
 	@$(if $(BENCH),,for name in workloads application apache cgi_forward idle backlog forwards; do \
-		B=$(B) python3 tests/bench/$$name.py $(BASELINE:%=--baseline %) || exit; done)
+		B=$(B) $(PYTHON) tests/bench/$$name.py $(BASELINE:%=--baseline %) || exit; done)
 	@$(if $(BENCH),,B=$(B) pytest-3 -qs tests/bench/large_messages.py tests/bench/graph_batch.py)
 
 $(B)/load: tests/bench/load.c $(call OBJ,$(addprefix common/,digest encode buf clock random))
@@ -284,7 +287,8 @@ $(B)/roles.sql: tests/tools/roles_sql.c $(B)/hookonce.a db/roles.sql
 
 .PHONY: schema
 schema: ## regenerate src/admin/schema_objects.sql from the migrations
-	@python3 -B tests/tools/schema_objects.py
+	@tests/packages.sh python3-psycopg
+	@$(PYTHON) -B tests/tools/schema_objects.py
 
 .PHONY: docs
 docs: all ## regenerate the provider lists in src/doc

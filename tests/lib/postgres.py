@@ -1,74 +1,73 @@
-"""SQL by libpq itself: a process of psql for each question costs forty times as much, a session of its own five."""
-import ctypes
-import threading
+"""The tests' connections to PostgreSQL. They return values as text, as psql prints them, and never repeat a statement.
 
-pq = ctypes.CDLL("libpq.so.5")
-for gives, names in ((ctypes.c_void_p, "PQconnectdb PQgetResult PQsetNoticeReceiver"),
-                     (ctypes.c_char_p, "PQerrorMessage PQresultErrorMessage PQgetvalue"),
-                     (ctypes.c_int, "PQstatus PQsendQuery PQresultStatus PQntuples PQnfields"),
-                     (None, "PQclear PQfinish")):
-    for name in names.split():
-        getattr(pq, name).restype = gives
-EMPTY_QUERY, COMMAND_OK, TUPLES_OK = range(3)
-quiet = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)(lambda _, notice: None)
+psycopg is imported on first use, because the lint and fuzz scripts import hook without needing a database.
+"""
+import contextlib
+import select
+import threading
 
 
 class Refused(AssertionError):
-    pass
+    """A connection or a statement failed. The text is the whole message of the server or of libpq."""
+
+
+@contextlib.contextmanager
+def errors_as_refused():
+    import psycopg
+    try:
+        yield
+    except psycopg.Error as error:
+        raise Refused(error.pgresult.error_message.decode() if error.pgresult else str(error)) from None
 
 
 def rows_of(result):
-    if pq.PQresultStatus(result) not in (EMPTY_QUERY, COMMAND_OK, TUPLES_OK):
-        raise Refused(pq.PQresultErrorMessage(result).decode())
-    columns = range(pq.PQnfields(result))
-    return [tuple(pq.PQgetvalue(result, row, column).decode() for column in columns) for row in range(pq.PQntuples(result))]
+    columns = range(result.nfields)
+    return [tuple((result.get_value(row, column) or b"").decode() for column in columns) for row in range(result.ntuples)]
 
 
 class Connection:
+    """One database session, which ends with the last reference to it."""
+    conn = None
+
     def __init__(self, url):
-        self.conn = ctypes.c_void_p(pq.PQconnectdb(url.encode()))
-        pq.PQsetNoticeReceiver(self.conn, quiet, None)
-        if self.is_lost():
-            raise Refused(pq.PQerrorMessage(self.conn).decode())
+        import psycopg
+        with errors_as_refused():
+            self.conn = psycopg.connect(url, autocommit=True, prepare_threshold=None)
 
     def __del__(self):
-        pq.PQfinish(self.conn)
+        if self.conn:
+            self.conn.close()
+
+    def in_transaction(self):
+        return self.conn.info.transaction_status.name in ("INTRANS", "INERROR")
 
     def is_lost(self):
-        return pq.PQstatus(self.conn) != 0
+        """Whether the server has ended the session. Nothing is sent to find out."""
+        if self.conn.closed:
+            return True
+        socket = select.poll()
+        socket.register(self.conn, select.POLLIN)
+        return bool(socket.poll(0))  # without LISTEN, an idle session receives only the message that ends it
 
     def run(self, text):
         """The rows of all statements, each a tuple of texts; NULL is ''. What has several statements is one transaction."""
-        if not pq.PQsendQuery(self.conn, text.encode()):
-            raise Refused(pq.PQerrorMessage(self.conn).decode())
-        rows, refused = [], None
-        while result := pq.PQgetResult(self.conn):
-            result = ctypes.c_void_p(result)
-            try:
-                rows += rows_of(result)
-            except Refused as e:
-                refused = e
-            finally:
-                pq.PQclear(result)
-        if refused:
-            raise refused
+        with errors_as_refused(), self.conn.execute(text.encode()) as cursor:
+            rows = rows_of(cursor.pgresult)
+            while cursor.nextset():
+                rows += rows_of(cursor.pgresult)
         return rows
 
 
 class Session(threading.local):
-    """Kept, one for each thread; another when the server ended it. What a text sets for itself is SET LOCAL."""
+    """Keeps a connection for each thread, and replaces one that the server has ended between two transactions.
+    A setting can therefore get lost, so use SET LOCAL."""
 
     def __init__(self, url):
         self.url, self.connection = url, None
 
     def run(self, text):
-        if self.connection:
-            try:
-                return self.connection.run(text)
-            except Refused:
-                if not self.connection.is_lost():
-                    raise
-        self.connection = Connection(self.url)
+        if not self.connection or (self.connection.is_lost() and not self.connection.in_transaction()):
+            self.connection = Connection(self.url)
         return self.connection.run(text)
 
     def close(self):
