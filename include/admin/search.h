@@ -16,10 +16,6 @@ struct search_window {
 enum status search_window_find(struct db *db, int64_t until,
                                struct search_window *window) MUST_CHECK;
 
-/* Returns the word to search for: a number such as #1042 without its sign, which payloads rarely
- * have. Points into typed, which may be NULL. */
-const char *search_word(const char *typed);
-
 struct search_filter {
     const char *word;
     int64_t limit, offset;
@@ -31,6 +27,13 @@ extern const struct view search_view;
 /* Returns the wanted columns of the receipts i, newest first. */
 enum status search_receipts(struct db *db, const struct search_filter *filter,
                             const struct view_column *wanted, struct db_rows **rows) MUST_CHECK;
+/* The same for a view that a person reads. If nothing has a word such as #1042, searches for the
+ * bare number, and leaves that in filter->word. The view must then show SEARCH_BARE_NUMBER. */
+enum status search_receipts_or_number(struct db *db, struct search_filter *filter,
+                                      const struct view_column *wanted,
+                                      struct db_rows **rows) MUST_CHECK;
+#define SEARCH_BARE_NUMBER                                                                         \
+    "Nothing matches with the sign #. These events have the bare number, which may also be an amount."
 
 extern const struct view search_invoices_view, search_messages_view;
 /* Returns one of these views for ids of customers, invoices and events, one on each line. */

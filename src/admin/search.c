@@ -32,12 +32,6 @@ static const char failures_sql[] =
     "          FROM :open_failures AS failures\n"
     "         WHERE starts_with(event_id, $1) OR $1 IN (endpoint, event_type)) AS f";
 
-const char *search_word(const char *typed)
-{
-    return typed != NULL && typed[0] == '#' && typed[1] >= '0' && typed[1] <= '9' ? typed + 1
-                                                                                  : typed;
-}
-
 static enum status find_failures(struct db *db, const char *word, struct db_rows **json)
 {
     struct db_params params = {0};
@@ -96,6 +90,26 @@ enum status search_receipts(struct db *db, const struct search_filter *filter,
     db_rows_free(failures);
     word_pattern_release(&pattern);
     return status;
+}
+
+enum status search_receipts_or_number(struct db *db, struct search_filter *filter,
+                                      const struct view_column *wanted, struct db_rows **rows)
+{
+    const char *word = filter->word;
+
+    if (word[0] == '#' && word[1] >= '0' && word[1] <= '9') {
+        /* The first page decides, because a later one is also empty after the last match. */
+        const struct search_filter first = {word, .limit = 1, .window = filter->window};
+        enum status status = search_receipts(db, &first, wanted, rows);
+
+        if (status != ST_OK)
+            return status;
+        if (db_rows_count(*rows) == 0)
+            filter->word++;
+        db_rows_free(*rows);
+        *rows = NULL;
+    }
+    return search_receipts(db, filter, wanted, rows);
 }
 
 static const struct view_column invoice_columns[] = {

@@ -80,7 +80,7 @@ static const struct export_format *chosen_format(const struct command *c)
 
 static enum status export_to(const struct command *c, int fd, const char *name, int64_t *count)
 {
-    const struct export_query query = {filter_options_read(c), search_word(c->value[SEARCH]),
+    const struct export_query query = {filter_options_read(c), c->value[SEARCH],
                                        c->value[PAYLOADS] != NULL};
     struct destination to = {.fd = fd};
     struct export_output output = {chosen_format(c), write_all, is_interrupted, &to, 0};

@@ -3,6 +3,8 @@
 #include "progress.h"
 #include "stats/response_counts.h"
 
+#include <stdio.h>
+
 static enum status find_check(struct command *c)
 {
     return c->count == 1 ? ST_OK
@@ -11,14 +13,17 @@ static enum status find_check(struct command *c)
 
 static enum status find_run(struct command *c)
 {
-    const struct search_filter filter = {search_word(c->args[0]), c->limit, c->offset, NULL};
+    struct search_filter filter = {c->args[0], c->limit, c->offset, NULL};
     struct db_rows *rows = NULL;
     enum status status;
 
     response_counts_flush(c->conf, c->db);
     status = search_index_complete(c->db, progress_of_index);
     if (status == ST_OK)
-        status = search_receipts(c->db, &filter, search_view.columns, &rows);
+        status = c->json ? search_receipts(c->db, &filter, search_view.columns, &rows)
+                         : search_receipts_or_number(c->db, &filter, search_view.columns, &rows);
+    if (status == ST_OK && filter.word != c->args[0] && db_rows_count(rows) > 0)
+        puts(SEARCH_BARE_NUMBER);
     if (status == ST_OK)
         view_print(c, &search_view, rows);
     db_rows_free(rows);

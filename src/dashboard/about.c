@@ -73,14 +73,18 @@ static bool is_partial(const struct search_window *window)
 
 static enum status add_all(struct page *p, const char *word, const struct search_window *window)
 {
-    const struct search_filter filter = {.word = word, .limit = ROWS, .window = window};
+    struct search_filter filter = {.word = word, .limit = ROWS, .window = window};
     struct db_rows *events = NULL, *booked = NULL, *sent = NULL;
     struct buf ids;
     enum status status;
 
     buf_init(&ids, 1 << 20);
+    status = search_receipts_or_number(p->db, &filter, receipts.columns, &events);
+    if (status == ST_OK && filter.word != word && db_rows_count(events) > 0) {
+        ui_notice(&p->html, TONE_WARN, SEARCH_BARE_NUMBER);
+        word = filter.word;
+    }
     buf_text(&ids, word);
-    status = search_receipts(p->db, &filter, receipts.columns, &events);
     if (status == ST_OK) {
         if (strchr(word, '@') != NULL) /* only events link an e-mail address to a customer */
             collect(&receipts, events, "about", &ids);
@@ -177,7 +181,7 @@ static enum status show_search(struct page *p, const char *word, int64_t until)
 
 enum status about_page(struct page *p)
 {
-    const char *word = search_word(fields_trim(&p->query, "id"));
+    const char *word = fields_trim(&p->query, "id");
     int64_t until;
     enum status status = fields_time(p->db, page_value(p, "before"), &until);
 

@@ -182,10 +182,20 @@ class Words(Case):
         self.assertIn("cus_1", texts)
         self.assertNotRegex(" ".join(texts), "(?i)event:|delivered to")
 
-    def test_a_number_is_found_with_its_sign(self):
+    def test_only_people_get_the_bare_number_and_only_if_nothing_else_matches(self):
         self.assertAnswer(self.cgi(hook.event("evt_1", "order.paid", {"order": 10088})), 200, "accepted")
-        self.assertIn("evt_1", self.page("about?id=%2310088").texts)
-        self.assertIn("evt_1", self.cli("export", "--search", "#10088")[0])
+
+        def for_people():
+            return " ".join(self.page("about?id=%2310088").texts), self.cli("find", "#10088")[0]
+
+        for text in for_people():
+            self.assertRegex(text, "(?s)the bare number.*evt_1")
+        self.assertNotIn("evt_1", self.cli("export", "--search", "#10088")[0] + self.cli("find", "--json", "#10088")[0])
+        self.assertAnswer(self.cgi(hook.event("evt_2", "order.paid", {"name": "Order #10088"})), 200, "accepted")
+        for text in for_people():
+            self.assertIn("evt_2", text)
+            self.assertNotRegex(text, "bare number|evt_1")
+        self.assertNotIn("evt_", self.cli("find", "#10088", "--limit", "1", "--page", "2")[0])
 
     def test_the_list_of_paused_events_names_a_paused_forward(self):
         self.assertAnswer(self.cgi(hook.event("evt_1", "order.paid", {})), 200, "accepted")
