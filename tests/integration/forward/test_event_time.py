@@ -364,12 +364,12 @@ class Warnings(Case):
         self.assertRegex(" ".join(self.operator("doctor").stdout.split()), "has no order.*across event types.*has no event time")
 
     def test_unconfirmed_time(self):
-        keys = "order = all", "event_type = payment.captured"
-        self.assertEqual(self.warnings("razorpay", *keys), ["unconfirmed event time"])
+        keys = "order = all", "event_type = invoice.issued"
+        self.assertEqual(self.warnings("orb", *keys), ["unconfirmed event time"])
         for place in "body:created_at", "off":
-            self.assertEqual(self.warnings("razorpay", *keys, "event_time = " + place), [])
+            self.assertEqual(self.warnings("orb", *keys, "event_time = " + place), [])
         self.assertEqual(self.warnings("razorpay", "order = body:payload.payment_link.entity.id", "event_type = payment_link.paid"), [])
-        self.configure(presets.section("razorpay", more="forward = %s\norder = all\n" % self.app.url))
+        self.configure(presets.section("orb", more="forward = %s\norder = all\n" % self.app.url))
         self.assertNotIn("unconfirmed", self.cli("config"))
 
     @hook.long
