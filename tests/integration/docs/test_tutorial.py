@@ -44,7 +44,7 @@ class Steps(hook.Case):
         self.addCleanup(lambda: self.assertEqual(server.stop(), []))
         conf, url = server.path("/etc/hookonce.conf"), "http://127.0.0.1:%d/webhooks/stripe" % server.port
         self.open_terminal(HOOKONCE_CONF=conf)
-        setup, sql, send = under("Use a handler instead", "handlers")
+        setup, sql, send = under("Install for handlers", "handlers")
         options = "--config %s --user www-data --server none --database '%s'" % (conf, self.db.url.replace("user=postgres", ""))
         self.follow(setup._replace(code=setup.code[setup.code.index("echo"):]), ("--database billing --schema hooks", options), (" --start", ""))
         self.addCleanup(self.db.sql, 'DROP OWNED BY "www-data"; DROP ROLE "www-data"')

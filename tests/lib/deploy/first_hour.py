@@ -8,7 +8,7 @@ import sys
 import hook
 import walkthrough
 
-HANDLER = "Use a handler instead"
+HANDLER = "Install for handlers"
 ENDPOINT = "Start an application", "Run setup", "Send an event"
 SHARED_DATABASE = "Use hookonce_once in a shared database"
 FORWARD_GUIDES = "forwarding", "forward-reference", "forward-recipes", "exactly-once", "marks"
