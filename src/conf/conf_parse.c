@@ -3,6 +3,7 @@
 #include "conf/placeholder.h"
 #include "conf/preset.h"
 #include "conf_keys.h"
+#include "provider/request_context.h"
 
 #include <stdint.h>
 #include <string.h>
@@ -451,6 +452,23 @@ static void keep_id_rule(struct conf_reader *r, const char *name, const char *va
         conf_error(r, line, "provider: %s %s", name, wrong);
 }
 
+/* A preset keeps the whole query because its routes check it. So the file's own context adds to
+ * that, unless it has "off". */
+static void keep_whole_query(struct conf_target *t)
+{
+    const char *own = t->endpoint->context;
+    struct buf both;
+
+    if (own == NULL || !request_context_has_defaults(own) ||
+        strstr(own, REQUEST_CONTEXT_WHOLE_QUERY) != NULL)
+        return;
+    buf_init(&both, INT32_MAX);
+    buf_format(&both, "%s " REQUEST_CONTEXT_WHOLE_QUERY, own);
+    t->conf->starved |=
+        buf_failed(&both) || conf_set_text(t, &t->endpoint->context, both.data) != NULL;
+    buf_release(&both);
+}
+
 static void apply_preset(struct conf_reader *r, const struct preset *preset)
 {
     const struct conf_endpoint *e = r->target.endpoint;
@@ -480,6 +498,8 @@ static void apply_preset(struct conf_reader *r, const struct preset *preset)
         *value = '\0';
         if (own_id)
             keep_id_rule(r, text, value + strlen(" = "), line);
+        if (strcmp(text, "context") == 0 && strstr(value + 1, REQUEST_CONTEXT_WHOLE_QUERY) != NULL)
+            keep_whole_query(&r->target);
         if (!superseded(e, text, line))
             apply_preset_key(r, text, value + strlen(" = "), line, own_claims);
     }

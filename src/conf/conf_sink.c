@@ -129,6 +129,23 @@ bool conf_sink_succeeds(const struct conf_sink *sink, int code)
     return false;
 }
 
+static const char *set_success_text(struct conf_target *t, const char *value)
+{
+    return conf_set_text(t, &t->sink->success_text, strcasecmp(value, "empty") == 0 ? "" : value);
+}
+
+/* Quotes a text that would otherwise be read back without its own quotes, or as a comment. */
+static void show_success_text(const struct conf_target *t, struct buf *out)
+{
+    const char *text = t->sink->success_text, *quote = "";
+
+    if (text == NULL)
+        return;
+    if (conf_quote_len(text) > 0 || strpbrk(text, "#;") != NULL)
+        quote = strchr(text, '"') == NULL ? "\"" : strchr(text, '\'') == NULL ? "'" : "";
+    buf_format(out, "%s%s%s", quote, text[0] == '\0' ? "empty" : text, quote);
+}
+
 enum { TYPE_MAX = 512, RATE_MAX = 1000000, MINUTE_MS = 60000 };
 
 static const struct conf_word types[] = {
@@ -330,6 +347,8 @@ const struct conf_key conf_sink_keys[] = {
      .job = JOB_SEND, .help = "http: custom request header, as NAME: VALUE"},
     {CONF_SINK, "success_codes", CONF_TEXT, IN_SINK(success_codes), .check = check_codes,
      .job = JOB_SEND, .help = "http: status codes that mean delivered (2xx)"},
+    {CONF_SINK, "success_text", .set = set_success_text, .show = show_success_text, .job = JOB_SEND,
+     .help = "http: response text that means delivered, with * as a wildcard; or empty (any text)"},
     {CONF_SINK, "ca_file", CONF_TEXT, IN_SINK(written_ca_file), .job = JOB_SEND,
      .help = "http: file with the CAs to trust instead of the system's"},
     {CONF_SINK, "command", CONF_TEXT, IN_SINK(command), .raw = true, .hashes = true,
