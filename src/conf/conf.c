@@ -3,6 +3,7 @@
 #include "conf/conf.h"
 
 #include "common/charset.h"
+#include "common/user.h"
 #include "conf/site_file.h"
 #include "conf/tenant.h"
 #include "conf_keys.h"
@@ -186,8 +187,8 @@ static void read_file(struct conf_reader *r, const char *path)
     if (r->file == NULL) {
         conf_error(r, 0,
                    "cannot be read (%s): set HOOKONCE_CONF to the configuration file, and make "
-                   "it readable by uid %ld",
-                   strerror(errno), (long)geteuid());
+                   "it readable by %s",
+                   strerror(errno), user_name((char[USER_NAME_MAX]){0}));
         return;
     }
     setvbuf(r->file, NULL, _IONBF, 0); /* keeps secrets out of stdio's buffer */

@@ -3,6 +3,7 @@
 #include "common/audience.h"
 #include "common/charset.h"
 #include "common/pem.h"
+#include "common/user.h"
 #include "conf/placeholder.h"
 #include "conf_keys.h"
 #include "provider/keyset.h"
@@ -100,8 +101,9 @@ static bool read_secret_file(struct conf_reader *r, const char *what, enum conf_
     if (file == NULL) {
         conf_error(r, written->line,
                    "%s: the file \"%s\" cannot be read (%s): use an absolute path, and make it "
-                   "readable by uid %ld",
-                   what, path, found ? strerror(errno) : "not an absolute path", (long)geteuid());
+                   "readable by %s",
+                   what, path, found ? strerror(errno) : "not an absolute path",
+                   user_name((char[USER_NAME_MAX]){0}));
         return false;
     }
     problem = conf_read_text(file, holds, max, text);

@@ -219,7 +219,7 @@ class Typed(HandsCase):
             os.chmod(conf, 0o600)
             run = subprocess.run([program, "status"], env=hook.environment(HOOKONCE_CONF=conf), user="nobody", capture_output=True, text=True)
         self.assertEqual((run.returncode, run.stdout), (3, ""))
-        self.assertRegex(run.stderr, "make it readable by uid [0-9]+\nhookonce: or run the command with sudo\n$")
+        self.assertRegex(run.stderr, "make it readable by [a-z_][\\w.-]*\nhookonce: or run the command with sudo\n$")
 
 
 class Completion(unittest.TestCase):
