@@ -14,7 +14,7 @@ enum sink_response {
     RESPONSE_WRONG_TEXT    /* the status is a success, but the body does not match success_text */
 };
 
-enum sink_response sink_response_judge(const struct conf_sink *sink,
-                                       const struct web_response *response) MUST_CHECK;
+enum sink_response sink_response_classify(const struct conf_sink *sink,
+                                          const struct web_response *response) MUST_CHECK;
 
 #endif

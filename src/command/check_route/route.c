@@ -157,7 +157,7 @@ static enum status read_reply(const struct route *route, const struct request *r
                               struct reply *reply)
 {
     struct web_response *response = web_transfer_response(request->transfer);
-    enum sink_response judged;
+    enum sink_response kind;
     char line[EXCERPT_MAX];
 
     *reply = (struct reply){.code = 0};
@@ -168,17 +168,17 @@ static enum status read_reply(const struct route *route, const struct request *r
     }
     if (own_response_accepts(response))
         return cmd_fail(ST_REFUSED, "hookonce itself responded: use the application's URL");
-    judged = sink_response_judge(&route->stored.target, response);
-    if (judged == RESPONSE_WRONG_TEXT && says_rolled_back(response->trial))
-        judged = RESPONSE_SUCCESS; /* a library may respond to a trial in place of the route */
+    kind = sink_response_classify(&route->stored.target, response);
+    if (kind == RESPONSE_WRONG_TEXT && says_rolled_back(response->trial))
+        kind = RESPONSE_SUCCESS; /* a library may respond to a trial in place of the route */
     *reply = (struct reply){.code = response->code,
-                            .success = judged == RESPONSE_SUCCESS,
+                            .success = kind == RESPONSE_SUCCESS,
                             .echo = forward_key_echo(request->trial.key, response->applied),
                             .rolled_back = says_rolled_back(response->trial),
                             .sdk = sdk_report_parse(response->library)};
     signed_call_quote(&request->call, response, line);
     snprintf(reply->text, sizeof(reply->text), "HTTP %d%s%s%s", reply->code,
-             judged == RESPONSE_WRONG_TEXT ? ": " SINK_WRONG_TEXT : "", line[0] != '\0' ? ": " : "",
+             kind == RESPONSE_WRONG_TEXT ? ": " SINK_WRONG_TEXT : "", line[0] != '\0' ? ": " : "",
              line);
     return ST_OK;
 }

@@ -25,12 +25,12 @@ static enum status call_target(const struct stored *stored, const struct signed_
         return cmd_fail(ST_NOMEM, "out of memory");
     status = web_call(web, &call, &response);
     if (status == ST_OK) {
-        enum sink_response judged = sink_response_judge(&stored->target, &response);
+        enum sink_response kind = sink_response_classify(&stored->target, &response);
 
         signed_call_quote(request, &response, line);
         printf("%d %s %s\n", response.code, line, stored->id);
-        status = judged == RESPONSE_SUCCESS ? ST_OK : ST_REFUSED;
-        if (judged == RESPONSE_WRONG_TEXT)
+        status = kind == RESPONSE_SUCCESS ? ST_OK : ST_REFUSED;
+        if (kind == RESPONSE_WRONG_TEXT)
             status = cmd_fail(ST_REFUSED, SINK_WRONG_TEXT);
         trial_key_report(trial, &response, status == ST_OK);
     } else {

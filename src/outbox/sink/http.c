@@ -181,7 +181,7 @@ static void read_failure(struct sink_attempt *a, struct web_response *response)
     result->seen = may_have_acted(response);
     result->retry_after = requested_pause(response);
     result->unavailable = response->timed_out || code == 0 || (code >= 502 && code <= 504);
-    result->failed_itself = sink_response_judge(a->sink, response) == RESPONSE_WRONG_TEXT ||
+    result->failed_itself = sink_response_classify(a->sink, response) == RESPONSE_WRONG_TEXT ||
                             (code >= 400 && (code < 502 || code > 504 || result->echo == ECHO_KEY));
     result->gone = code == 410;
     result->throttles = code == 429 || result->retry_after > 0;
@@ -232,7 +232,7 @@ static bool http_advance(struct sink_attempt *a)
         a->result.report = sdk_report_parse(response->library);
     if (http->forward && has_returned(response))
         read_return(a, response);
-    else if (sink_response_judge(a->sink, response) == RESPONSE_SUCCESS)
+    else if (sink_response_classify(a->sink, response) == RESPONSE_SUCCESS)
         a->result.delivered = true;
     else
         read_failure(a, response);

@@ -62,8 +62,8 @@ static bool matches(struct span pattern, struct span text, bool whole)
     return false;
 }
 
-enum sink_response sink_response_judge(const struct conf_sink *sink,
-                                       const struct web_response *response)
+enum sink_response sink_response_classify(const struct conf_sink *sink,
+                                          const struct web_response *response)
 {
     const struct span body = {response->body.len > 0 ? response->body.data : "",
                               response->body.len};
