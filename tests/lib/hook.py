@@ -318,6 +318,14 @@ class Responder:
             s.sendall(fcgi_begin() + fcgi_params(variables) + fcgi_stdin(body))
             return fcgi_answer(s)
 
+    def deliver(self, body, secret=SECRET, **more):
+        """A delivery with Stripe's signature."""
+        return self.request(signed(body, secret, **more), body)
+
+    def post(self, path, body, more, method="POST"):
+        """A request of any sender. more has further CGI variables, such as that of a signature's header."""
+        return self.request(variables(body, method, path, **more), body)
+
     def together(self, requests, timeout=PATIENCE):
         """Sends requests, each variables and body, while the first process is stopped: it finds all of them waiting.
         Returns the open connections, for fcgi_answer."""
@@ -541,6 +549,8 @@ def error_lines(offset=0):
 
 class Case(unittest.TestCase):
     """A test class with a database of its own (self.db), new for each test."""
+    outcome = None  # what deliver() expects by default; None accepts any outcome
+    via = None  # the Responder or web server that deliver() uses instead of plain CGI
 
     def setUp(self):
         self.db = Database()
@@ -552,17 +562,32 @@ class Case(unittest.TestCase):
         self.addCleanup(r.stop)
         return r
 
-    def cgi(self, body, secret=SECRET, t=None, argv=(), **more):
-        """A signed delivery by plain CGI."""
-        return cgi(self.env, signed(body, secret, t, **more), body, argv)
+    def cgi(self, body, secret=SECRET, t=None, argv=(), program=FCGI, **more):
+        """A signed delivery by plain CGI. more has the arguments of variables(), and overrides the environment."""
+        return cgi(self.env, signed(body, secret, t, **more), body, argv, program=program)
 
-    def write_conf(self, *lines):
+    def deliver(self, body, word=..., status=200, **more):
+        """Makes a signed delivery, checks the response's status and outcome, and returns the response."""
+        answer = self.via.deliver(body, **more) if self.via else self.cgi(body, **more)
+        self.assertAnswer(answer, status, self.outcome if word is ... else word)
+        return answer
+
+    @functools.cached_property
+    def conf(self):
+        """The path of the configuration file. A test may assign another one."""
+        return os.path.join(_scratch, self.db.name + ".conf")
+
+    def write_conf(self, *lines, database=None):
         """Writes the configuration that the test's programs use from now on: the test's database, and then the lines.
-        ENDPOINT is the section for the deliveries of cgi(). Returns the file's path."""
-        path = self.env["HOOKONCE_CONF"] = os.path.join(_scratch, self.db.name + ".conf")
+        ENDPOINT is the section for the deliveries of cgi() and deliver(). Returns the file's path."""
+        text = "\n".join(("database = " + (database or self.db.url), *lines)).removesuffix("\n") + "\n"
+        path = self.env["HOOKONCE_CONF"] = str(self.conf)
         with open(os.open(path + ".new", os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as f:
-            print("database = " + self.db.url, *lines, sep="\n", file=f)
+            f.write(text)
         os.replace(path + ".new", path)  # a running program must not see half of it
+        for name in "DATABASE_URL", "STRIPE_WEBHOOK_SECRET":  # or a program that ignored the file would still work
+            if "env:" + name not in text:
+                self.env.pop(name, None)
         return path
 
     def hookonce(self, *args, code=0, input="", **env):

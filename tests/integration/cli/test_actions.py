@@ -52,16 +52,12 @@ class Confirmation(ActionCase):
 
 
 class Retry(ActionCase):
-    def deliver(self, name, **envelope):
-        self.assertAnswer(self.cgi(json.dumps({**json.loads(hook.paid(name, "in_" + name)), **envelope}).encode()), 200, "ignored")
-
     @hook.slow
     def test_current_filters(self):
         self.configure("livemode = false")
-        self.deliver("live", livemode=True)
-        self.deliver("connected", livemode=True, account="acct_1")
-        self.deliver("context", livemode=True, context="acct_1")
-        self.deliver("test_mode", livemode=False, type="no.handler")
+        for name, envelope in (("live", {"livemode": True}), ("connected", {"livemode": True, "account": "acct_1"}),
+                               ("context", {"livemode": True, "context": "acct_1"}), ("test_mode", {"livemode": False, "type": "no.handler"})):
+            self.deliver(json.dumps({**json.loads(hook.paid(name, "in_" + name)), **envelope}).encode(), "ignored")
         self.assertIn("1 excluded", self.cli("retry", "--ignored", "live", "--yes", code=1)[1])
         self.configure("livemode = true\naccount = acct_1")
         self.assertIn("--config", self.cli("retry", "--ignored", "connected", "--yes", "--database", self.db.url, code=1)[1])

@@ -316,11 +316,7 @@ class Samples(Case):
         for name, (sign, members, *_) in presets.ROWS.items():
             members = json.loads(json.dumps(members), object_hook=lambda o: {**o, "planted": "Kim <%s>" % KIM})
             body = json.dumps(members).replace("{tag}", name).encode()
-            headers = sign(presets.secret_of(name), name, body, name)
-            body = headers.get("=body", body)
-            query = urllib.parse.urlencode({k[1:]: v for k, v in headers.items() if k[0] == "?"})
-            request = hook.variables(body, path="/webhooks/" + name, headers={k: v for k, v in headers.items() if k[0] not in "?="},
-                                     QUERY_STRING=query, CONTENT_TYPE=headers.get("=type", "application/json"))
+            request, body = presets.request(name, body, sign(presets.secret_of(name), name, body, name))
             with tempfile.NamedTemporaryFile("w") as conf:
                 print("database = %s\n%s" % (self.db.url, presets.section(name)), file=conf, flush=True)
                 self.assertLess(hook.cgi(hook.environment(HOOKONCE_CONF=conf.name), request, body).status, 300, name)

@@ -116,14 +116,9 @@ class Case(Dispatch):
 
     def configure_api(self, api, provider="stripe", key=KEY, mode="sync", path="", database=None, **sections):
         """An endpoint billing, and one more for each further argument: NAME="further keys"."""
-        with open(self.conf, "w") as f:
-            f.write("database = %s\n" % (database or self.db.url))
-            for name, more in {"billing": "", **sections}.items():
-                f.write("[endpoint %s]\npath = %s\nprovider = %s\nsecret = %s\nmode = %s\napi = %s\n%s\n%s\n"
-                        % (name, hook.PATH if name == "billing" else "/stripe/" + name, provider, hook.SECRET, mode, api.url + path,
-                           "api_key = " + key if key else "", more))
-        subprocess.run(["chmod", "600", self.conf], check=True)
-        self.env = hook.environment(HOOKONCE_CONF=self.conf)
+        self.write_conf(*("[endpoint %s]\npath = /stripe/%s\nprovider = %s\nsecret = %s\nmode = %s\napi = %s\n%s\n%s"
+                          % (name, name, provider, hook.SECRET, mode, api.url + path, "api_key = " + key if key else "", more)
+                          for name, more in {"billing": "", **sections}.items()), database=database)
 
     def command(self, *args):
         name = [] if args and not args[0].startswith("-") else ["billing"]
@@ -136,10 +131,6 @@ class Case(Dispatch):
         self.assertEqual(p.returncode, code, p.stdout[-2000:] + p.stderr)
         self.assertNotIn(KEY, p.stdout + p.stderr)
         return p.stdout, p.stderr
-
-    def deliver(self, event, endpoint=None):
-        body = json.dumps(event).encode()
-        return hook.cgi(self.env, hook.signed(body, **({"path": "/stripe/" + endpoint} if endpoint else {})), body)
 
     def had(self, event_type, ago=10 * DAY, endpoint="billing", provider="stripe"):
         """A receipt from before."""
@@ -216,14 +207,14 @@ class Reconcile(Case):
         api = self.api(events)
         self.configure_api(api)
         for e in events[:n:10]:
-            self.deliver(e)
+            self.cgi(json.dumps(e).encode())
         out, err = self.run_("--dry-run", "--since", "4d")
         self.assertIn("%d events found, %d missing, 0 done, 0 failed" % (n + 100, n - n // 10), out)
         self.assertIn("100 missing events have no handler", err)
         self.assertEqual(self.db.count("webhook_inbox"), n // 10)
         api.faults = [429, 500, "cut"]
         live = random.Random(1).sample(events[:n], 40)
-        stop = threading.Thread(target=lambda: [self.deliver(e) for e in live])
+        stop = threading.Thread(target=lambda: [self.cgi(json.dumps(e).encode()) for e in live])
         stop.start()
         out, _ = self.run_("--since", "4d")
         stop.join()
@@ -312,7 +303,7 @@ class NeverTwice(Case):
         self.configure_api(api, orders=connect)
         self.had("sub.made")
         self.had("order.paid", endpoint="orders")
-        self.assertAnswer(self.deliver(api.events[0], "orders"), 200, "processed")
+        self.deliver(json.dumps(api.events[0]).encode(), "processed", path="/stripe/orders")
         return api
 
     @hook.long
@@ -326,7 +317,7 @@ class NeverTwice(Case):
                 self.assertIn("evt_3 sub.made processed\n3 events found, 1 missing, 1 done", self.run_(code=int(not known))[0])
                 self.assertIn("evt_2 order.paid processed\n3 events found, 1 missing, 1 done", self.run_("orders")[0])
                 for e in api.events[:2]:  # Stripe tries again
-                    self.assertAnswer(self.deliver(e, "orders"), 200, "duplicate")
+                    self.deliver(json.dumps(e).encode(), "duplicate", path="/stripe/orders")
                 self.assertEqual(self.effects(), ["evt_1", "evt_2", "evt_3"])
 
     def test_first_run(self):
@@ -350,7 +341,7 @@ class NeverTwice(Case):
         api = self.api([event(1, "a.b", self.now - 60)])
         self.configure_api(api)
         self.had("a.b")
-        self.deliver(api.events[0])
+        self.cgi(json.dumps(api.events[0]).encode())
         self.db.sql("UPDATE webhook_inbox SET endpoint = 'invoices'")
         self.assertIn("1 events found, 0 missing", self.run_("--since", "3d")[0])
         self.assertEqual(self.effects(), ["evt_1"])
@@ -561,8 +552,8 @@ class Thin(Case):
     def test_objects(self):
         """A handler that asks for a thin event's object (HK002) gets it."""
         self.configure_api(self.meter_api())
-        self.assertAnswer(self.deliver(self.event), 200, "parked")
-        self.assertAnswer(self.deliver(self.event), 200, "duplicate")
+        self.deliver(json.dumps(self.event).encode(), "parked")
+        self.deliver(json.dumps(self.event).encode(), "duplicate")
         self.assertIn("wanted: run hookonce reconcile", self.db.one("SELECT last_error FROM webhook_inbox"))
         self.assertIn(" fetched\n", self.run_()[0])
         self.assertEqual(self.db.sql("SELECT id, status FROM meters"), [(self.event["related_object"]["id"], "a\ufffdb")])
@@ -573,7 +564,7 @@ class Thin(Case):
     def test_many_objects(self):
         """All objects that are wanted are fetched, however many."""
         self.configure_api(self.meter_api())
-        self.assertAnswer(self.deliver(self.event), 200, "parked")
+        self.deliver(json.dumps(self.event).encode(), "parked")
         self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, available_at, last_error, is_parked, park_reason)"
                     " SELECT provider, endpoint, 'evt_' || n, event_type, payload, available_at, last_error, is_parked, park_reason"
                     " FROM webhook_inbox, generate_series(1, 1000) AS n")
@@ -603,7 +594,7 @@ class Thin(Case):
         account = {**self.event, "id": "evt_2", "related_object": {"id": "acct_1", "type": "v2.core.account", "url": "/v2/core/accounts/acct_1"}}
         api.objects["/v2/core/accounts/acct_1"] = {"id": "acct_1"}
         for e in (self.event, account):
-            self.assertAnswer(self.deliver(e), 200, "parked")
+            self.deliver(json.dumps(e).encode(), "parked")
         self.run_()
         versions = {r.path: r.headers["Stripe-Version"] for r in api.requests}
         self.assertEqual(versions[self.url], "2025-03-31.basil")
@@ -637,7 +628,7 @@ class Thin(Case):
         api.events = [paid(1, time.time() - 60)]
         self.configure_api(api, database=env["DATABASE_URL"])
         self.db.sql("GRANT INSERT ON meters TO %s; REVOKE UPDATE (payload) ON webhook_inbox FROM %s" % (role, role))
-        self.assertAnswer(self.deliver(self.event), 200, "parked")
+        self.deliver(json.dumps(self.event).encode(), "parked")
         api.faults = [500]  # an earlier trouble is not the reason
         out, err = self.run_("--since", "1d", code=4)
         self.assertIn("evt_1 invoice.paid processed\n", out)
@@ -680,10 +671,10 @@ class OwnId(Case):
         api = self.api(events)
         self.configure_api(api)
         self.had("order.paid")
-        self.assertAnswer(self.deliver(events[0]), 200, "ignored")
+        self.deliver(json.dumps(events[0]).encode(), "ignored")
         self.configure_api(api, billing="id = for order.* use body:type + body:data.object.id")
-        self.assertAnswer(self.deliver(events[1]), 200, "ignored")
-        self.assertAnswer(self.deliver({**events[5], "data": {"object": {"id": "in another API version"}}}), 200, "ignored")
+        self.deliver(json.dumps(events[1]).encode(), "ignored")
+        self.deliver(json.dumps({**events[5], "data": {"object": {"id": "in another API version"}}}).encode(), "ignored")
         self.assertIn("6 events found, 2 missing, 2 done", self.run_("--all")[0])
         self.assertIn(" 0 missing", self.run_("--all")[0])
         self.assertEqual(self.db.sql("SELECT event_id FROM webhook_inbox WHERE payload <> '{}' ORDER BY 1"),
@@ -696,7 +687,7 @@ class OwnId(Case):
         self.configure_api(self.api(events[:3]), billing=rule, other=rule)
         self.had("order.paid")
         for stored, endpoint in (events[3], "other"), (events[1], "other"), (events[4], "former"):
-            self.assertAnswer(self.deliver(stored), 200, "ignored")
+            self.deliver(json.dumps(stored).encode(), "ignored")
             self.db.sql("UPDATE webhook_inbox SET endpoint = '%s' WHERE event_id = '%s'" % (endpoint, stored["order"]))
         self.assertIn("3 events found, 1 missing, 1 done", self.run_("--all")[0])
         self.assertEqual(self.db.sql("SELECT payload ->> 'id' FROM webhook_inbox WHERE endpoint = 'billing' AND payload <> '{}'"), [("evt_0",)])
@@ -705,7 +696,7 @@ class OwnId(Case):
         events = [{**event(n, "order.paid", time.time() - 600), "order": "a"} for n in range(2)]
         self.configure_api(self.api(events), billing="id = body:order\nrecurring = *")
         self.had("order.paid")
-        self.assertAnswer(self.deliver(events[0]), 200, "ignored")
+        self.deliver(json.dumps(events[0]).encode(), "ignored")
         self.assertIn("the endpoint's id is recurring", self.run_("--all", code=3)[1])
 
 

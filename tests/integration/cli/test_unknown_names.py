@@ -1,14 +1,11 @@
 """A command that is given an unknown endpoint, forward or sink lists the configured ones, and exits as it always has."""
-import pathlib
 import re
 import subprocess
-import tempfile
 
 import hook
 
 URL = "http://127.0.0.1:1/"
-CONF = """database = {db}
-[endpoint billing]
+CONF = """[endpoint billing]
 path = /webhooks/stripe
 provider = stripe
 secret = {secret}
@@ -39,12 +36,7 @@ SINKS = {"outbox --sink typo": 0, "outbox retry --sink typo": 2, "outbox skip --
 class UnknownNames(hook.Case):
     def setUp(self):
         super().setUp()
-        self.conf = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "hookonce.conf")
-        self.conf.touch(0o600)
-        self.configure("forward = " + URL)
-
-    def configure(self, forward):
-        self.conf.write_text(CONF.format(db=self.db.url, secret=hook.SECRET, forward=forward))
+        self.write_conf(CONF.format(secret=hook.SECRET, forward="forward = " + URL))
 
     def command(self, line):
         return [hook.OPERATOR, *line.replace("URL", URL).split(), "--config", self.conf]
@@ -81,7 +73,7 @@ class UnknownNames(hook.Case):
     def test_forwards_and_sinks(self):
         self.check(FORWARDS, "forward typo; its forwards: billing")
         self.check(SINKS, "sink typo; its sinks: billing")
-        self.configure("")
+        self.write_conf(CONF.format(secret=hook.SECRET, forward=""))
         self.check(FORWARDS, "forward typo; its forwards: none; its endpoints: billing, code")
         self.check(SINKS, "sink typo; its sinks: none")
 

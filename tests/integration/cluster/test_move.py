@@ -313,18 +313,16 @@ class Move(unittest.TestCase):
         subprocess.run([hook.OPERATOR, "migrate", "--database", url("a", self.site, self.site)], check=True, stdout=subprocess.DEVNULL)
         self.owner("a", stack.APPLICATION)
         sql("a", self.site, UNUSUAL.replace("SITE", '"%s"' % self.site))
-
-        def deliver(cluster, event_id):
-            body = hook.event(event_id, "checkout.session.completed", {"id": "cs_1"})
-            environment = hook.environment(DATABASE_URL=url(cluster, self.site, self.site), STRIPE_WEBHOOK_SECRET=hook.SECRET)
-            answer = hook.cgi(environment, hook.signed(body), body)
-            return answer.word if answer.status == 200 else answer.status
-
-        self.assertEqual(deliver("a", "evt_1"), "processed")
+        bodies = (hook.event(event_id, "checkout.session.completed", {"id": "cs_1"}) for event_id in ("evt_1", "evt_2"))
+        first, second = ((hook.signed(body), body) for body in bodies)
+        on_a, on_b = (hook.environment(DATABASE_URL=url(cluster, self.site, self.site), STRIPE_WEBHOOK_SECRET=hook.SECRET) for cluster in "ab")
+        answer = hook.cgi(on_a, *first)
+        self.assertEqual((answer.status, answer.word), (200, "processed"))
         before = sql("a", self.site, PROPERTIES)
         self.succeed("move", self.site, "--to", "b")
         self.assertEqual(sql("b", self.site, PROPERTIES), before)
-        self.assertEqual([deliver("a", "evt_2"), deliver("b", "evt_1"), deliver("b", "evt_2")], [503, "duplicate", "processed"])
+        answers = hook.cgi(on_a, *second), hook.cgi(on_b, *first), hook.cgi(on_b, *second)
+        self.assertEqual([a.word if a.status == 200 else a.status for a in answers], [503, "duplicate", "processed"])
         self.assertEqual(self.owner("b", "SELECT * FROM orders ORDER BY id"), [("1", "evt_1"), ("2", "evt_2")])
         self.assertEqual(self.owner("b", "SELECT handler, webhook_renamed(known_as) FROM webhook_handlers"), [("public.renamed(jsonb)", "renamed(jsonb)")])
         self.assertEqual(sql("b", "postgres", "SELECT role FROM hookonce_cluster.logins WHERE role = 'analyst'"), [("analyst",)])

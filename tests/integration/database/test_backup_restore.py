@@ -10,6 +10,9 @@ import pooler
 import releases
 
 ROLE = "hookonce"
+# A payment, and an event that a function is bound to.
+EVENTS = {name: (hook.paid("evt_" + name, "in_" + name), hook.event("evt_of_" + name, "customer.created", {"id": "cus_" + name}))
+          for name in ("before", "after", "renamed")}
 
 
 def version(url):
@@ -37,7 +40,7 @@ class Moves(releases.Old):
         super().setUp()
         self.run_new("migrate")
         self.db.sql("ALTER FUNCTION member_joined RENAME TO member_came; UPDATE webhook_handlers SET handler = handler")
-        self.assertEqual(self.deliver("before"), ["processed", "processed"])
+        self.assertEqual([self.cgi(body, path="/billing").word for body in EVENTS["before"]], ["processed", "processed"])
         self.db.session.close()
         hook.psql(self.server, "ALTER DATABASE %s RENAME TO billing" % self.db.name)
         self.db.name, self.db.url = "billing", self.server.replace("dbname=postgres", "dbname=billing")
@@ -52,11 +55,6 @@ class Moves(releases.Old):
         run = subprocess.run(["sh", "-eu"], input=commands, env=env, cwd=self.dir, capture_output=True, text=True)
         self.assertEqual((run.returncode, re.sub("^NOTICE: .*\n", "", run.stderr, flags=re.M), run.stdout), (0, "", ""))
 
-    def deliver(self, name):
-        """What is answered to a payment, and to an event that a function is bound to."""
-        bodies = hook.paid("evt_" + name, "in_" + name), hook.event("evt_of_" + name, "customer.created", {"id": "cus_" + name})
-        return [hook.cgi(self.env, hook.signed(body, path="/billing"), body).word for body in bodies]
-
     def rows(self, url):
         """Of each table, how many there are and what they say."""
         return {table: hook.psql(url, "SELECT count(*), md5(string_agg(row, '' ORDER BY row COLLATE \"C\")) FROM"
@@ -67,8 +65,8 @@ class Moves(releases.Old):
         """All rows are there; a repeat is one, what is new is booked, and ids go on where they were."""
         self.assertEqual(self.rows(url), self.rows_before)
         self.configure(url)
-        self.assertEqual(self.deliver("before"), ["duplicate", "duplicate"])
-        self.assertEqual(self.deliver("after"), ["processed", "processed"])
+        self.assertEqual([self.cgi(body, path="/billing").word for body in EVENTS["before"]], ["duplicate", "duplicate"])
+        self.assertEqual([self.cgi(body, path="/billing").word for body in EVENTS["after"]], ["processed", "processed"])
         hook.psql(url, "INSERT INTO invoices VALUES ('in_void', 'cus_1', 'void')")
         void = hook.paid("evt_void", "in_void")
         self.assertAnswer(hook.cgi(self.env, hook.signed(void, path="/billing"), void), 200, "processed")
@@ -96,7 +94,7 @@ class Moves(releases.Old):
         self.assertGoesOn(url)
         hook.psql(url, 'ALTER FUNCTION member_came RENAME TO member_is_here; GRANT INSERT ON members TO "%s"' % ROLE)
         self.configure(url.replace("user=postgres", "user=" + ROLE))
-        self.assertEqual(self.deliver("renamed"), ["processed", "processed"])
+        self.assertEqual([self.cgi(body, path="/billing").word for body in EVENTS["renamed"]], ["processed", "processed"])
 
     def test_dump_for_another_owner(self):
         self.assertIn("`createdb -O hooks_owner` and `pg_restore --role=hooks_owner`", guides.read("backup"))

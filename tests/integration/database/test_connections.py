@@ -137,20 +137,17 @@ class Availability(hook.Case):
         self.db.sql("CREATE ROLE few%d LOGIN CONNECTION LIMIT 3; GRANT ALL ON ALL TABLES IN SCHEMA public TO few%d;"
                     % (os.getpid(), os.getpid()))
         self.addCleanup(lambda: self.db.sql("DROP OWNED BY few%d; DROP ROLE few%d" % (os.getpid(), os.getpid())))
-        url = self.db.url.replace("user=postgres", "user=few%d" % os.getpid())
+        self.env["DATABASE_URL"] = self.db.url.replace("user=postgres", "user=few%d" % os.getpid())
         bodies = [hook.paid("evt_%d" % i, invoice="in_%d" % i) for i in range(40)]
 
-        def deliver(body):
-            return hook.cgi({**self.env, "DATABASE_URL": url}, hook.signed(body), body)
-
         with ThreadPoolExecutor(20) as pool:
-            answers = list(pool.map(deliver, bodies))
+            answers = list(pool.map(self.cgi, bodies))
         self.assertEqual({a.status for a in answers} - {200, 503}, set())
         self.assertTrue(all("retry-after" in a.headers for a in answers if a.status == 503))
         self.assertEqual(sum(a.status == 200 for a in answers), self.db.count("webhook_inbox"))
         for body, a in zip(bodies, answers):
             if a.status == 503:
-                self.assertAnswer(deliver(body), 200, "processed")
+                self.deliver(body, "processed")
         self.assertEqual(self.db.count("ledger_entries"), 40)
 
     def test_encoding(self):
@@ -522,12 +519,9 @@ class Pooler(hook.Case):
             offset = hook.log_size()
             r = hook.Responder(hook.environment(HOOKONCE_CONF=conf), 3)
             self.addCleanup(r.stop)
-
-            def deliver(i):
-                body = hook.paid("evt_%s_%d" % (prepare, i), invoice="in_%s_%d" % (prepare, i))
-                return r.request(hook.signed(body), body).word
             with ThreadPoolExecutor(3) as pool:
-                self.assertEqual(set(pool.map(deliver, range(60))), {"processed"})
+                bodies = [hook.paid("evt_%s_%d" % (prepare, i), invoice="in_%s_%d" % (prepare, i)) for i in range(60)]
+                self.assertEqual({a.word for a in pool.map(r.deliver, bodies)}, {"processed"})
             errors = hook.error_lines(offset)
             self.assertLessEqual(len(errors), most, errors)
             self.assertTrue(all("prepared statement" in e for e in errors), errors)
@@ -557,10 +551,6 @@ class Pooler(hook.Case):
             self.env["DATABASE_URL"] = url = self.pooler.url(self.db.name)
             self.addCleanup(self.pooler.close)
             r = self.responder(processes=3)
-
-            def deliver(i):
-                body = hook.paid("evt_%d" % i, invoice="in_%d" % i)
-                return str(r.request(hook.signed(body), body))
             for happens in ("nothing", "RECONNECT", "DEALLOCATE ALL", "DISCARD ALL", "restart", lost):
                 with self.subTest(happens, prepares=prepares), ThreadPoolExecutor(3) as pool:
                     if happens == "restart":
@@ -571,7 +561,8 @@ class Pooler(hook.Case):
                     elif happens != "nothing":
                         for _ in range(3):  # in each session
                             hook.psql(url, happens)
-                    answers = list(pool.map(deliver, range(booked, booked + 12)))
+                    bodies = [hook.paid("evt_%d" % i, invoice="in_%d" % i) for i in range(booked, booked + 12)]
+                    answers = map(str, pool.map(r.deliver, bodies))
                     self.assertEqual([a for a in answers if "processed" not in a], [])
                     booked += 12
                     self.assertEqual(self.db.count("ledger_entries"), booked)

@@ -17,6 +17,7 @@ AS_USER = ('for file in passwd hosts nsswitch.conf; do mount --bind "$0/$file" /
            'user=$1; shift; exec setpriv --reuid $user --regid $user --clear-groups "$@"')
 HBA = "local all all trust\nhostssl all holder 127.0.0.1/32 cert\nhostssl all all 127.0.0.1/32 scram-sha-256\n"
 CA_SETTINGS = "[ca]\ndefault_ca = own\n[own]\ndatabase = index\ndefault_md = sha256\ndefault_crl_days = 2\n"
+CONF = "database = %s\n" + ENDPOINT
 
 
 def revocation_list(ca, certificate):
@@ -79,9 +80,6 @@ class Hosted(unittest.TestCase):
         file.chmod(mode)
         os.chown(file, ME, ME)
 
-    def configure(self, database):
-        self.put(".hookonce.conf", "database = %s\n%s" % (database, ENDPOINT))
-
     def argv(self, program, cwd, user=ME):
         return ["-m", "sh", "-ec", AS_USER, self.dir, str(user), "env", "-C", cwd, self.dir / program]
 
@@ -98,7 +96,7 @@ class Hosted(unittest.TestCase):
         return hook.cgi(self.environment(**env), hook.signed(body), body, self.argv("hookonce.fcgi", "/usr"), program="unshare")
 
     def assertConnects(self, database, **env):
-        self.configure(database)
+        self.put(".hookonce.conf", CONF % database)
         code, printed = self.command("list", **env)
         self.assertEqual(code, 0, printed)
         response = self.deliver(**env)
@@ -164,7 +162,7 @@ class Hosted(unittest.TestCase):
     def test_sudo_finds_the_files_of_the_configuration_s_user(self):
         self.put_files("ca.pem", "me.crt", "me.key", ".pgpass")
         for database in self.url + "?sslmode=verify-full&sslrootcert=~/ca.pem", self.keywords + "user=me":
-            self.configure(database)
+            self.put(".hookonce.conf", CONF % database)
             code, printed = self.command("list", "--config", self.home / ".hookonce.conf", user=0)
             self.assertEqual(code, 0, printed)
 
@@ -200,7 +198,7 @@ class Hosted(unittest.TestCase):
                 (holder + "sslcert=~/me.crt sslkey=/absent", "sslkey: /absent cannot be read by me"),
                 (self.keywords + "user=me passfile=~/open", "open is ignored unless it has mode 600")):
             with self.subTest(database):
-                self.configure(database)
+                self.put(".hookonce.conf", CONF % database)
                 doctor, response = self.command("doctor")[1], self.deliver()
                 setup = self.command("setup", "--yes", "--config", self.home / "new.conf", "--provider", "stripe", "--endpoint", "billing",
                                      "--secret", "file:%s/secret" % self.home, "--database", database)[1]

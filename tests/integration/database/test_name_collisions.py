@@ -18,6 +18,7 @@ OTHERS = {
                       "INSERT INTO schema_migrations VALUES (1, 'users'), (2, 'orders')"),
 }
 MAKE = "CREATE TABLE IF NOT EXISTS schema_migrations (%s); %s"
+SECTIONS = hook.ENDPOINT + "\n[sink all]\ntype = exec\ncommand = cat >/dev/null"
 
 
 def version_8():
@@ -96,19 +97,9 @@ class Schema(Case):
     def setUp(self):
         super().setUp()
         self.fresh()
-        self.conf = "/tmp/hookonce-names-%d.conf" % os.getpid()
-        self.addCleanup(lambda: os.path.exists(self.conf) and os.unlink(self.conf))
-
-    def configure(self, *lines, url=None):
-        with open(self.conf, "w") as f:
-            os.chmod(self.conf, 0o600)
-            f.write("database = %s\n%s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n[sink all]\ntype = exec\n"
-                    "command = cat >/dev/null\n" % (url or self.db.url, "\n".join(lines), hook.PATH, hook.SECRET))
-        self.env = hook.environment(HOOKONCE_CONF=self.conf)
 
     def call(self, *args, code=0):
-        done = run(*args, env=self.env)
-        self.assertEqual(done.returncode, code, done.stderr)
+        done = self.hookonce(*args, code=code)
         return done.stdout if code == 0 else done.stderr
 
     @hook.long
@@ -117,11 +108,11 @@ class Schema(Case):
         program writes into its own tables."""
         self.db.sql(SHOP)
         before = self.db.sql("SELECT oid FROM pg_class ORDER BY 1")
-        self.configure()
+        self.write_conf(SECTIONS)
         said = self.call("migrate", code=4)
         self.assertIn("the schema public has conflicting tables of another application: invoices, ledger_entries, outbox.", said)
         self.assertEqual(self.db.sql("SELECT oid FROM pg_class ORDER BY 1"), before)
-        self.configure(re.search(r"schema = \w+", said)[0])
+        self.write_conf(re.search(r"schema = \w+", said)[0], SECTIONS)
         self.assertRegex(self.call("migrate"), r"^applied (\d+) of \1 migrations")
         self.assertRegex(self.call("migrate"), "^nothing to do")
         self.assertWorks()
@@ -140,7 +131,7 @@ class Schema(Case):
         server = self.db.url.split("host=")[1].split()[0]
         p = pooler.Pooler(server)
         self.addCleanup(p.close)
-        self.configure("schema = hooks", url=p.url(self.db.name))
+        self.write_conf("schema = hooks", SECTIONS, database=p.url(self.db.name))
         self.db.sql(SHOP)
         self.call("migrate")
         hook.psql(p.url(self.db.name), "SET search_path = pg_temp")
@@ -151,9 +142,9 @@ class Schema(Case):
     @hook.long
     def test_never_a_second_inbox(self):
         """With a schema named that has none: deliveries go on with the inbox that is there, and migrate asks."""
-        self.configure()
+        self.write_conf(SECTIONS)
         self.call("migrate")
-        self.configure("schema = hooks")
+        self.write_conf("schema = hooks", SECTIONS)
         self.assertWorks()
         self.assertIn("its inbox in the schema public, not in hooks.", self.call("migrate", code=1))
         self.assertEqual((self.db.count("ledger_entries"), self.db.one("SELECT to_regnamespace('hooks') IS NULL")), (1, "t"))
@@ -166,7 +157,7 @@ class Schema(Case):
         role = self.db.name + "_me"
         self.db.sql("CREATE ROLE %s LOGIN" % role)
         self.addCleanup(self.db.sql, "DROP OWNED BY %s; DROP ROLE %s" % (role, role))
-        self.configure("schema = hooks", url=self.db.url.replace("user=postgres", "user=" + role))
+        self.write_conf("schema = hooks", SECTIONS, database=self.db.url.replace("user=postgres", "user=" + role))
         said = self.call("migrate", code=4)
         grant = re.search(r"The role postgres can do it: (CREATE SCHEMA .*): 42501 ", said)
         self.db.sql(grant[1])
@@ -176,7 +167,7 @@ class Schema(Case):
     def test_a_schema_that_is_missing(self):
         """The string's own search_path begins with a schema that is not there: no table comes to another one."""
         for path in ("hooks", "hooks,public"):
-            self.configure(url="%s options='-c search_path=%s'" % (self.db.url, path))
+            self.write_conf(SECTIONS, database="%s options='-c search_path=%s'" % (self.db.url, path))
             said = self.call("migrate", code=1)
             self.assertIn("does not exist: run CREATE SCHEMA hooks, or", said)
         self.assertEqual(self.db.count("pg_class", "relname = 'webhook_inbox'"), 0)
@@ -187,7 +178,7 @@ class Schema(Case):
     @hook.long
     def test_a_schema_not_named(self):
         """A command that does not find the tables says where they are."""
-        self.configure("schema = hooks")
+        self.write_conf("schema = hooks", SECTIONS)
         self.call("migrate")
         for command in ("status", "list", "purge"):
             self.assertIn("its inbox in the schema hooks, which the search_path", self.call(command, "--database", self.db.url, code=4))

@@ -69,6 +69,7 @@ class BeforeMigrate(unittest.TestCase):
 class Roles(hook.Case):
     def setUp(self):
         super().setUp()
+        self.env = hook.environment()  # without the superuser's connection
         self.db.sql("REVOKE CREATE ON SCHEMA public FROM PUBLIC;"  # as it is since PostgreSQL 15
                     "CREATE FUNCTION fails(event jsonb) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'no'; END $$;"
                     "INSERT INTO webhook_handlers VALUES ('stripe', 'x.y', 'fails(jsonb)')")
@@ -89,15 +90,9 @@ class Roles(hook.Case):
         return hook.environment(HOOKONCE_CONF=conf.name, URL=url)
 
     def run_as(self, env, *args, code=0):
-        run = subprocess.run([hook.OPERATOR, *args], env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        self.assertEqual(run.returncode, code, (args, run.stderr, run.stdout))
+        run = self.hookonce(*args, code=code, **env)
         self.assertNotIn("42501", run.stderr)
         return run.stdout
-
-    def deliver(self, env, path, body, status, word):
-        answer = hook.cgi(env, hook.signed(body, path=path), body)
-        self.assertAnswer(answer, status, word)
-        self.assertNotIn("42501", answer.log)
 
     def assertDenied(self, env, *statements):
         for sql in statements:
@@ -117,8 +112,8 @@ class Roles(hook.Case):
                     ("test mode", hook.event("evt_other_" + mode, "invoice.paid", {"id": "in_1"}, account="acct_1"), "ignored"),
                     ("nobody's", hook.event("evt_none_" + mode, "a.b", {}), "accepted" if mode == "async" else "ignored")):
                 with self.subTest(mode, name=name):
-                    self.deliver(env, "/" + mode, body, 200, word)
-        self.deliver(env, "/auto", hook.event("evt_fails", "x.y", {}), 200, "accepted")
+                    self.assertNotIn("42501", self.deliver(body, word, path="/" + mode, **env).log)
+        self.assertNotIn("42501", self.deliver(hook.event("evt_fails", "x.y", {}), "accepted", path="/auto", **env).log)
 
     @hook.long
     def test_responder(self):
@@ -199,8 +194,8 @@ class Roles(hook.Case):
         self.assertEqual((run.returncode, run.stderr), (0, ""), run.stdout)
         self.assertRegex(run.stdout, "(?s)the schema is at version .*HOOKONCE OK")
         owner, web, worker, _ = (self.configured(url.replace("user=postgres", "user=" + name)) for name in names)
-        self.deliver(web, "/sync", hook.paid("evt_1"), 200, "processed")
-        self.deliver(web, "/async", hook.paid("evt_2", "in_2"), 200, "accepted")
+        self.assertNotIn("42501", self.deliver(hook.paid("evt_1"), "processed", path="/sync", **web).log)
+        self.assertNotIn("42501", self.deliver(hook.paid("evt_2", "in_2"), "accepted", path="/async", **web).log)
         for command in ("worker --drain", "dispatch --drain", "purge"):
             self.run_as(worker, *command.split())
         self.assertIn("nothing to do", self.run_as(owner, "migrate"))

@@ -1,5 +1,4 @@
 """Time limits in the database: abandoned backends, deferred constraints, a synchronous standby that is down."""
-import functools
 import os
 import subprocess
 import tempfile
@@ -13,6 +12,7 @@ from sql_handlers import bind_body
 
 EVENT = hook.event("evt_1", "a.b", {})
 TRAPS = "LOOP BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN NULL; END; END LOOP"
+SECTIONS = hook.ENDPOINT + "\npatience = 2s\n[sink s]\ntype = stdout"
 
 
 def defer(db, body):
@@ -140,20 +140,12 @@ class StandbyDown(hook.Case):
     def setUp(self):
         self.db = hook.Database(server=self.server)
         self.addCleanup(self.db.close)
-        self.conf = self.folder + "/conf"
-        self.configure(self.db.url)
-
-    def configure(self, url):
-        with open(self.conf, "w", opener=functools.partial(os.open, mode=0o600)) as f:
-            f.write("database = %s\n[endpoint e]\npath = %s\nprovider = stripe\nsecret = %s\npatience = 2s\n"
-                    "[sink s]\ntype = stdout\n" % (url, hook.PATH, hook.SECRET))
-
-    def deliver(self, body=EVENT):
-        return hook.cgi(hook.environment(HOOKONCE_CONF=self.conf), hook.signed(body), body)
+        self.env = hook.environment()
+        self.write_conf(SECTIONS)
 
     def interrupted(self, function):
         with ThreadPoolExecutor() as pool:
-            response = pool.submit(self.deliver)
+            response = pool.submit(self.cgi, EVENT)
 
             def interrupt():
                 self.db.sql("SELECT %s(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'" % function)
@@ -176,7 +168,7 @@ class StandbyDown(hook.Case):
     def flood(self):
         waiting(self.db, "SyncRep")  # takes its connection first
         with ThreadPoolExecutor(14) as pool:
-            for response in pool.map(self.deliver, [hook.event("evt_%d" % n, "a.b", {}) for n in range(14)]):
+            for response in pool.map(self.cgi, [hook.event("evt_%d" % n, "a.b", {}) for n in range(14)]):
                 self.assertAnswer(response, 503)
         hook.wait_for(lambda: not waiting(self.db, "SyncRep"), what="the backends to end")
 
@@ -189,7 +181,7 @@ class StandbyDown(hook.Case):
     def test_pooler(self):
         pool = pooler.Pooler(self.folder + "/sock", 3)
         self.addCleanup(pool.close)
-        self.configure(pool.url(self.db.name))
+        self.write_conf(SECTIONS, database=pool.url(self.db.name))
         self.interrupted("pg_cancel_backend")
         self.flood()
 

@@ -16,6 +16,7 @@ import hook
 from receiver import Route
 
 PROVIDER = "/webhooks/stripe"
+PAYMENT = hook.paid("evt_1")
 
 
 @unittest.skipIf(os.geteuid() != 0, "this takes root")
@@ -35,6 +36,9 @@ class Setup(hook.Case):
         self.addCleanup(self.drop)
         self.server = hook.CONNINFO.split("host=")[1].split()[0]
         self.env = hook.environment(SECRET=hook.SECRET)
+        # The responder runs as the programs' own user, who must be able to read all that setup wrote, and without setup's variable.
+        self.installed = {"HOOKONCE_CONF": self.conf, "program": "env",
+                          "argv": ("-u", "SECRET", "setpriv", "--reuid", "www-data", "--regid", "www-data", "--clear-groups", self.fcgi)}
 
     def drop(self):
         hook.psql(hook.CONNINFO, 'DROP DATABASE IF EXISTS "%s" WITH (FORCE)' % self.name.replace('"', '""'))
@@ -50,12 +54,6 @@ class Setup(hook.Case):
         run = subprocess.run(self.args("--yes", *args), env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
         self.assertEqual(run.returncode, code, run)
         return run.stderr if code else run.stdout
-
-    def deliver(self, path=PROVIDER, uid="www-data"):
-        """As the programs' own user, who must be able to read all of it."""
-        body = hook.paid("evt_1")
-        return hook.cgi(hook.environment(HOOKONCE_CONF=self.conf), hook.signed(body, path=path), body,
-                        program=shutil.which("setpriv"), argv=("--reuid", uid, "--regid", uid, "--clear-groups", self.fcgi))
 
     def test_providers_whose_secret_is_no_key(self):
         for name, secret in ("google-pubsub", "push@books.iam.gserviceaccount.com"), ("plaid", "a-client:a-secret"):
@@ -74,7 +72,7 @@ class Setup(hook.Case):
         with open(self.conf, "a") as f:
             f.write("mode = auto\n")
         self.drop()
-        self.assertAnswer(self.deliver(), 200, "spooled")
+        self.deliver(PAYMENT, "spooled", path=PROVIDER, **self.installed)
 
     def test_all(self):
         """A dry run changes nothing; then a payment is booked; again, and all is there already."""
@@ -90,8 +88,8 @@ class Setup(hook.Case):
         for name in os.listdir(self.dir):
             st = os.stat(os.path.join(self.dir, name))
             self.assertEqual((stat.S_IMODE(st.st_mode), st.st_uid, grp.getgrgid(st.st_gid).gr_name), (0o640, 0, "www-data"), name)
-        self.assertAnswer(self.deliver(), 200, "processed")
-        self.assertAnswer(self.deliver(), 200, "duplicate")
+        self.deliver(PAYMENT, "processed", path=PROVIDER, **self.installed)
+        self.deliver(PAYMENT, "duplicate", path=PROVIDER, **self.installed)
         for command in ("status", "list", "handlers"):  # what root types, for whom the database has no role
             subprocess.run([hook.OPERATOR, command], env={**self.env, "HOOKONCE_CONF": self.conf}, check=True, stdout=subprocess.DEVNULL)
         with open(self.conf) as f:
@@ -103,7 +101,7 @@ class Setup(hook.Case):
         self.assertIn("choose a different name with --endpoint", self.setup("--secret", "env:SECRET", "--path", "/webhooks/other", code=2))
         again = [a for a in self.args("--yes", "--provider", "github", "--secret", "env:SECRET") if a not in ("--user", "www-data")]
         subprocess.run(again, env=self.env, check=True, stdout=subprocess.DEVNULL)  # beside the first one, for the same user
-        self.assertAnswer(self.deliver(), 200, "duplicate")
+        self.deliver(PAYMENT, "duplicate", path=PROVIDER, **self.installed)
         with open(self.conf) as f:
             self.assertTrue(f.read().startswith(before))
 
@@ -124,7 +122,7 @@ class Setup(hook.Case):
         self.assertEqual(self.files(), before)
         command = re.search("hookonce (dispatch .*), as www-data", self.setup("--forward", app.url))[1]
         self.assertRegex(self.setup("--forward", app.url), "exists +the forward")
-        self.assertAnswer(self.deliver(), 200)
+        self.deliver(PAYMENT, path=PROVIDER, **self.installed)
         self.assertRegex(self.setup("--forward", app.url + "/other"), "changed +the URL")
         subprocess.run([self.operator, *command.split(), "--drain"], env=self.env, user="www-data", group="www-data", check=True)
         self.assertEqual([(request.path, request.body) for request in app.requests], [("/other", hook.paid("evt_1"))])
@@ -181,7 +179,7 @@ class Setup(hook.Case):
             self.assertEqual(run.returncode, 2, run)
             self.assertIn(word, run.stderr)
             self.assertEqual(self.files(), before)
-        self.assertAnswer(self.deliver(), 200, "processed")
+        self.deliver(PAYMENT, "processed", path=PROVIDER, **self.installed)
 
     def test_shared_group(self):
         """A user whose group has others in it owns the files, and goes on to: the others cannot read them."""
@@ -202,7 +200,7 @@ class Setup(hook.Case):
             shutil.chown(self.conf, group="www-data")
             f.write("database = %s\n[endpoint any]\npath = *\nprovider = github\nsecret = x\n" % self.url())
         self.setup("--secret", "env:SECRET")
-        self.assertAnswer(self.deliver(), 200, "processed")
+        self.deliver(PAYMENT, "processed", path=PROVIDER, **self.installed)
 
     def test_rights(self):
         """They are those that db/roles.sql gives by psql."""
@@ -226,7 +224,7 @@ class Setup(hook.Case):
         self.db.sql("CREATE TABLE invoices (id int); CREATE TABLE outbox (id int)")
         self.assertIn("tables of another application", self.setup("--secret", "env:SECRET", "--schema", "public", code=4))
         self.assertIn("schema = hooks in %s: the database has other tables" % self.conf, self.setup("--secret", "env:SECRET"))
-        self.assertAnswer(self.deliver(), 200, "processed")
+        self.deliver(PAYMENT, "processed", path=PROVIDER, **self.installed)
         self.assertEqual(self.db.counts("public.invoices", "public.outbox", "hooks.invoices", "hooks.outbox"), [0, 0, 1, 1])
         self.db.sql(re.search(r"`(DROP SCHEMA hooks [^`]*)`", guides.read("shared-database"))[1].replace("hookonce", '"www-data"'))
         self.assertEqual(self.db.counts("invoices", "outbox"), [0, 0])
@@ -243,7 +241,7 @@ class Setup(hook.Case):
         self.name = "a'b\"; DROP TABLE x; -- $(id) `id` %s" % self.name[-8:]
         self.setup("--secret", "env:SECRET", "--path", "/web/$(id)'\"<b>")
         self.assertEqual(len(hook.psql(hook.CONNINFO, "SELECT 1 FROM pg_database WHERE datname = '%s'" % self.name.replace("'", "''"))), 1)
-        self.assertAnswer(self.deliver("/web/$(id)'\"<b>"), 200, "processed")
+        self.deliver(PAYMENT, "processed", path="/web/$(id)'\"<b>", **self.installed)
         os.unlink(self.conf)
         for path in ("/a ; b", "/a\nsecret = x", "a"):
             self.setup("--secret", "env:SECRET", "--path", path, code=3 if ";" in path else 2)
@@ -279,10 +277,10 @@ class Setup(hook.Case):
         self.setup("--secret", "env:SECRET", "--endpoint", "billing")
         self.env["SECRET"] = "whsec_another_one"
         self.assertIn("hookonce.billing.secret", self.setup("--secret", "env:SECRET"))
-        self.assertAnswer(self.deliver(), 400, "signature_mismatch")
+        self.deliver(PAYMENT, "signature_mismatch", 400, path=PROVIDER, **self.installed)
         self.env["SECRET"] = hook.SECRET
         self.setup("--secret", "env:SECRET")
-        self.assertAnswer(self.deliver(), 200, "processed")
+        self.deliver(PAYMENT, "processed", path=PROVIDER, **self.installed)
         with open(self.conf) as f:
             text = f.read()
         with open(self.conf, "w") as f:
@@ -376,7 +374,7 @@ class Setup(hook.Case):
         self.assertEqual(p.wait(hook.PATIENCE), 0, seen)
         self.assertNotIn(hook.SECRET, seen)
         self.assertNotIn("pass_typed", seen)
-        self.assertAnswer(self.deliver(), 200, "processed")
+        self.deliver(PAYMENT, "processed", path=PROVIDER, **self.installed)
 
     @unittest.skipIf(subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode, "this takes the right to mount")
     def test_web_servers(self):

@@ -90,6 +90,7 @@ class Served:
     spawned = False     # by spawn-fcgi.sh
     differs = {}
     path = PATH
+    file, top, sections = "/etc/hookonce.conf", "healthz = on\n", OTHER  # the configuration, and what it adds to the example
 
     @classmethod
     def setUpClass(cls):
@@ -98,16 +99,12 @@ class Served:
         cls.addClassCleanup(cls.db.close)
         cls.web = cls.instance()
         cls.addClassCleanup(cls.end)
-        cls.configure()
+        cls.web.configure(cls.db, cls.file, lambda text: cls.top + text + cls.sections)
         cls.web.start()
 
     @classmethod
     def instance(cls):
         return servers.Instance(cls.kind, cls.conf, cls.group, cls.spawned, log=cls.log)
-
-    @classmethod
-    def configure(cls):
-        cls.web.configure(cls.db, edit=lambda text: "healthz = on\n" + text + OTHER)
 
     @classmethod
     def end(cls):
@@ -316,11 +313,10 @@ class Deployed(Served):
     def test_authorization(self):
         """A signature may stand in Authorization, which Apache keeps from programs unless it is told; an empty answer and a
         401 come through as they are."""
-        def send(signature):
-            return self.send(b"{}", path=self.path.replace("stripe", "teams"), headers={"Authorization": "HMAC " + signature})
-        answer = send(hook.hmac.new(hook.SECRET.encode(), b"{}", "sha256").hexdigest())
+        answer, forged = (self.send(b"{}", path=self.path.replace("stripe", "teams"), headers={"Authorization": "HMAC " + signature})
+                          for signature in (hook.hmac.new(hook.SECRET.encode(), b"{}", "sha256").hexdigest(), 64 * "0"))
         self.assertEqual((answer.status, answer.body, answer.headers["hookonce-outcome"]), (200, b"", "ignored"), answer.raw)
-        self.expect(send(64 * "0"), 401, "signature_mismatch")
+        self.expect(forged, 401, "signature_mismatch")
 
     @hook.slow
     def test_two_megabytes(self):
@@ -788,15 +784,12 @@ class Htaccess(Served):
     """A shared host's Apache, which lets .htaccess set FileInfo and Options, and no more."""
     kind = "apache"
     path = "/pay/hookonce.fcgi" + PATH
+    file, top, sections = "/home/me/private/hookonce.conf", "", OTHER[OTHER.index("[endpoint push]"):]
     handler = None
 
     @classmethod
     def instance(cls):
         return servers.shared_host(cls.handler)
-
-    @classmethod
-    def configure(cls):
-        cls.web.configure(cls.db, "/home/me/private/hookonce.conf", lambda text: text + OTHER[OTHER.index("[endpoint push]"):])
 
     def test_address(self):
         """A rewritten address is the same endpoint, a final slash aside."""

@@ -5,7 +5,6 @@ import os
 import pathlib
 import re
 import shlex
-import subprocess
 import tempfile
 import unittest
 
@@ -34,21 +33,14 @@ class Configuration(hook.Case):
                              .replace("/webhooks/stripe", hook.PATH)
                              .replace("/etc/", "%s/" % self.directory).replace("/var/lib/hookonce/", "%s/" % self.directory))
 
-    def hookonce(self, line):
-        args = shlex.split(line.removeprefix("sudo hookonce "))
-        return subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
-
-    def deliver(self, outcome):
-        self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, outcome)
-
     def test_the_whole_file_forwards_an_event(self):
         for text in self.whole + self.github, self.whole:
             self.write(text)
-            checked = self.hookonce("config")
+            checked = self.hookonce("config", code=None)
             self.assertEqual((checked.returncode, checked.stderr), (0, ""))
             self.assertIn("\nconcurrency = 1\n", checked.stdout)
-        self.deliver("accepted")
-        self.assertEqual(self.hookonce("dispatch --drain").returncode, 0)
+        self.deliver(hook.paid("evt_1"), "accepted")
+        self.assertEqual(self.hookonce("dispatch", "--drain", code=None).returncode, 0)
         self.assertEqual([request.path for request in self.shop.requests], ["/stripe"])
 
     def test_the_common_additions_are_valid(self):
@@ -56,32 +48,32 @@ class Configuration(hook.Case):
         self.assertGreater(len(additions), 3)
         for line, where in additions:
             self.write(line + "\n" + self.whole if where == "Top" else self.whole.replace("[alerts]", line + "\n[alerts]"))
-            self.assertEqual(self.hookonce("config").returncode, 0, line)
+            self.assertEqual(self.hookonce("config", code=None).returncode, 0, line)
 
     def test_an_error_names_its_line(self):
         self.write(self.whole.replace("concurrency", "concurency"))
         shown = guides.blocks("configuration", "Change the file")[1]
-        self.assertIn(shown.removeprefix("hookonce: /etc").removesuffix("...\n"), self.hookonce("config").stderr)
+        self.assertIn(shown.removeprefix("hookonce: /etc").removesuffix("...\n"), self.hookonce("config", code=None).stderr)
 
     def test_an_event_is_recognized_by_the_name_and_not_the_path(self):
         self.write(self.whole.replace("/webhooks/stripe", "*"))
-        self.deliver("accepted")
+        self.deliver(hook.paid("evt_1"), "accepted")
         self.write(self.whole)
-        self.deliver("duplicate")
+        self.deliver(hook.paid("evt_1"), "duplicate")
         self.write(self.whole.replace("[endpoint billing]", "[endpoint payments]"))
-        self.deliver("accepted")
+        self.deliver(hook.paid("evt_1"), "accepted")
 
     def test_the_forwards_of_a_removed_endpoint_wait_until_they_are_skipped(self):
         unfinished = re.search(r"sudo hookonce list .*", guides.read("configuration"))[0]
         shown, skip = guides.blocks("configuration", "Remove an endpoint")
         self.write(self.whole)
-        self.deliver("accepted")
+        self.deliver(hook.paid("evt_1"), "accepted")
         self.write(self.whole.partition("[endpoint")[0] + self.github)
         self.assertEqual(self.cgi(hook.paid("evt_2")).status, 404)
-        self.assertIn("evt_1", self.hookonce(unfinished).stdout)
-        self.assertEqual(guides.missing_lines(shown, self.hookonce("causes").stdout), [])
-        self.assertEqual(self.hookonce(skip + " --yes").returncode, 0)
-        self.assertNotIn("evt_1", self.hookonce(unfinished).stdout)
+        self.assertIn("evt_1", self.hookonce(*shlex.split(unfinished.removeprefix("sudo hookonce ")), code=None).stdout)
+        self.assertEqual(guides.missing_lines(shown, self.hookonce("causes", code=None).stdout), [])
+        self.assertEqual(self.hookonce(*shlex.split(skip + " --yes".removeprefix("sudo hookonce ")), code=None).returncode, 0)
+        self.assertNotIn("evt_1", self.hookonce(*shlex.split(unfinished.removeprefix("sudo hookonce ")), code=None).stdout)
 
 
 @hook.slow

@@ -20,6 +20,9 @@ SUDO = """#!/bin/sh
 [ "$1" != -u ] || { export PGUSER=$2; shift 2; }
 exec "$@"
 """
+DATABASE = "env:DATABASE_URL"
+ENDPOINT = "[endpoint billing]\npath = %s\nprovider = stripe" % hook.PATH
+SECRET = "secret = env:STRIPE_WEBHOOK_SECRET"
 
 
 class Install(hook.Case):
@@ -83,9 +86,9 @@ class Tasks(GuideCase):
         file.chmod(0o700)
         return str(file)
 
-    def configure(self, more="", top="", secrets="secret = env:STRIPE_WEBHOOK_SECRET\n"):
-        text = "database = env:DATABASE_URL\n%s[endpoint billing]\npath = %s\nprovider = stripe\n%s%s" % (top, hook.PATH, secrets, more)
-        self.env["HOOKONCE_CONF"] = self.write("conf", re.sub("/etc|/home/me/bin|/var/lib/hookonce", self.dir, text))
+    def example(self, guide, heading, block=0):
+        """A guide's configuration lines, with their paths in the test's directory."""
+        return re.sub("/etc|/home/me/bin|/var/lib/hookonce", self.dir, guides.blocks(guide, heading)[block])
 
     def follow(self, guide, heading, block=0):
         return self.shell(guides.blocks(guide, heading)[block].replace("sudo ", "SUDO_USER=root ").replace("hookonce retry", "hookonce retry --yes"))
@@ -124,7 +127,7 @@ class Tasks(GuideCase):
         self.addCleanup(crm.close)
         self.write("hookonce.crm.secret", receiver.KEY)
         self.write("send-receipt", '#!/bin/sh\ncat >>"$0.out"\n')
-        self.configure(guides.blocks("outbox", "Configure sinks")[0].replace("https://crm.example", crm.url))
+        self.write_conf(ENDPOINT, SECRET, self.example("outbox", "Configure sinks").replace("https://crm.example", crm.url), database=DATABASE)
         self.db.sql(guides.blocks("outbox", "Write a message")[0])
         for body in (customer("customer.deleted"), hook.paid("evt_2", "in_evt_2")):
             self.assertAnswer(self.cgi(body), 200, "processed")
@@ -138,7 +141,7 @@ class Tasks(GuideCase):
 
     @hook.slow
     def test_replay_dead_letters(self):
-        self.configure("mode = async\n")
+        self.write_conf(ENDPOINT, SECRET, "mode = async\n", database=DATABASE)
         self.bind_handler()
         self.db.sql("ALTER TABLE contacts RENAME TO missing")
         self.assertAnswer(self.cgi(customer("customer.updated")), 200, "accepted")
@@ -151,18 +154,18 @@ class Tasks(GuideCase):
         self.assertEqual((self.db.count("contacts"), self.db.count("webhook_reviews", "resolved_at IS NULL")), (1, 0))
 
     def test_change_how_long_data_is_kept(self):
-        self.configure()
+        self.write_conf(ENDPOINT, SECRET, database=DATABASE)
         self.assertShown("retention", "Data retention")
-        self.configure(top=guides.blocks("retention", "Change how long data is kept")[0])
+        self.write_conf(self.example("retention", "Change how long data is kept"), ENDPOINT, SECRET, database=DATABASE)
         self.assertShown("retention", "Change how long data is kept", 1)
 
     def test_retry_a_forward_for_longer(self):
-        self.configure("forward = http://127.0.0.1:3000/stripe\n" + guides.blocks("retries", "Retry a forward for longer")[0])
+        self.write_conf(ENDPOINT, SECRET, "forward = http://127.0.0.1:3000/stripe\n" + self.example("retries", "Retry a forward for longer"), database=DATABASE)
         self.assertShown("retries", "Retry a forward for longer", 1)
 
     @hook.slow
     def test_pause(self):
-        self.configure()
+        self.write_conf(ENDPOINT, SECRET, database=DATABASE)
         self.bind_handler()
         self.assertShown("operations", "Pause an endpoint")
         self.assertAnswer(self.cgi(customer("customer.updated", "evt_4", "anna@example.org", created=20)), 200, "accepted")
@@ -172,7 +175,7 @@ class Tasks(GuideCase):
 
     @hook.slow
     def test_find_and_erase(self):
-        self.configure()
+        self.write_conf(ENDPOINT, SECRET, database=DATABASE)
         self.bind_handler()
         for event_id, event_type in (("evt_1", "invoice.paid"), ("evt_2", "customer.updated")):
             self.assertAnswer(self.cgi(self.shell("hookonce trigger --print --id %s stripe %s" % (event_id, event_type)).encode()), 200, "processed")
@@ -183,7 +186,7 @@ class Tasks(GuideCase):
         self.assertShown("retention", "Erase one customer's data")
 
     def test_spool_and_cron(self):
-        self.configure("spool = on\n", top=guides.blocks("outages", "Set up a spool yourself")[0])
+        self.write_conf(self.example("outages", "Set up a spool yourself"), ENDPOINT, SECRET, "spool = on\n", database=DATABASE)
         self.db.sql("ALTER ROLE %s NOLOGIN" % self.user)
         responder, body = self.responder(), hook.paid("evt_1")
         self.assertAnswer(responder.request(hook.signed(body), body), 200, "spooled")
@@ -194,7 +197,7 @@ class Tasks(GuideCase):
 
     @hook.slow
     def test_routine_commands(self):
-        self.configure(top=guides.blocks("dashboard", "Logins")[0])
+        self.write_conf(self.example("dashboard", "Logins"), ENDPOINT, SECRET, database=DATABASE)
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
         self.assertIn("InvoicePaymentBooked", self.follow("operations", "Find an event", 4))
         self.assertShown("monitoring", "Health check")
@@ -212,17 +215,17 @@ class Tasks(GuideCase):
     def test_rotate_a_secret(self):
         self.write("hookonce.billing.secret", "whsec_old")
         self.write("hookonce.billing.new", "whsec_new")
-        (both,) = guides.blocks("security", "Rotate a secret")
-        self.configure(secrets=both)
+        both = self.example("security", "Rotate a secret")
+        self.write_conf(ENDPOINT, both, database=DATABASE)
         self.assertIn("secret=1", self.cgi(hook.paid("evt_1"), "whsec_new").log)
         self.env["SERVER_SOFTWARE"] = "Apache/2.4"  # which gets no routine lines
         self.assertEqual(self.cgi(hook.paid("evt_1"), "whsec_new").log, "")
         self.assertIn("secret=2", self.cgi(hook.paid("evt_1"), "whsec_old").log)
-        self.configure(secrets=both.split("\n", 1)[0] + "\n")
+        self.write_conf(ENDPOINT, both.split("\n", 1)[0] + "\n", database=DATABASE)
         self.assertAnswer(self.cgi(hook.paid("evt_1"), "whsec_old"), 400, "signature_mismatch")
 
     def test_custom_provider(self):
-        self.configure(guides.blocks("custom-providers", "Add a custom provider")[1])
+        self.write_conf(ENDPOINT, SECRET, self.example("custom-providers", "Add a custom provider", 1), database=DATABASE)
         body, now = b'{"id": "d1", "event": "deployed"}', int(time.time())
         signature = "t=%d,v1=%s" % (now, hmac.new(b"acme-key", b"%d.%s" % (now, body), hashlib.sha256).hexdigest())
         request = hook.variables(body, path="/webhooks/deploys", headers={"X-Acme-Signature": signature})

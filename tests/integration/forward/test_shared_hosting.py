@@ -12,6 +12,7 @@ import servers
 
 CONF = "/home/me/private/hookonce.conf"
 NAMES = ["cs_%02d" % n for n in range(20)]  # more than one batch
+PATH = "/pay/stripe"
 
 
 @hook.slow
@@ -23,7 +24,7 @@ class SharedHosting(hook.Case):
         hook.psql(self.db.url, "\\set app %s\n\\i %s/db/roles.sql\n%s GRANT INSERT ON orders TO :app" % (app, hook.ROOT, example_apps.TABLE))
         self.example = example_apps.Application(example_apps.php, app_env["DATABASE_URL"])
         self.addCleanup(self.example.kill)
-        self.web = web = servers.shared_host("cgi")
+        self.via = self.web = web = servers.shared_host("cgi")
         self.addCleanup(lambda: self.assertEqual(web.stop(), []))
         web.configure(self.db, CONF)
         with open(web.path(CONF)) as f:
@@ -32,10 +33,6 @@ class SharedHosting(hook.Case):
         shutil.copy(hook.OPERATOR, web.path("/home/me"))
         shutil.chown(web.path("/home/me"), "www-data")
         web.start()
-
-    def deliver(self, names, outcome):
-        for name in names:
-            self.assertAnswer(hook.deliver(self.web.port, example_apps.checkout(name), path="/pay/stripe"), 200, outcome)
 
     def cron(self):
         (line,) = re.findall(r"(?m)^\* \* \* \* \* +(hookonce worker .*)", self.web.shipped("crontab.example"))
@@ -49,12 +46,14 @@ class SharedHosting(hook.Case):
     def test_cron(self):
         """The application is down during the first run."""
         self.host()
-        self.deliver(NAMES, "accepted")
+        for name in NAMES:
+            self.deliver(example_apps.checkout(name), "accepted", path=PATH)
         self.example.kill()
         self.cron()
         self.assertEqual(self.delivered(), 0)
         self.example.start()
-        self.deliver(NAMES[:3], "duplicate")
+        for name in NAMES[:3]:
+            self.deliver(example_apps.checkout(name), "duplicate", path=PATH)
         self.db.set_deliveries("available_at = now()", "attempts > 0")  # a minute later
         self.cron()
         self.assertEqual((example_apps.orders(self.db), self.delivered()), (NAMES, len(NAMES)))
@@ -63,8 +62,9 @@ class SharedHosting(hook.Case):
         """The provider gets its response while the application is blocked."""
         self.host("drain = 20s\n")
         with servers.Lock(self.db, "LOCK orders"):
-            self.deliver(NAMES[:1], "accepted")
-        self.deliver(NAMES[1:], "accepted")
+            self.deliver(example_apps.checkout(NAMES[0]), "accepted", path=PATH)
+        for name in NAMES[1:]:
+            self.deliver(example_apps.checkout(name), "accepted", path=PATH)
         hook.wait_for(lambda: self.delivered() == len(NAMES), what="the forwards")
         self.assertEqual(example_apps.orders(self.db), NAMES)
 
@@ -72,6 +72,6 @@ class SharedHosting(hook.Case):
         """More deliveries arrive together than drains may run, and none is left for cron."""
         self.host("drain = 20s\n")
         with concurrent.futures.ThreadPoolExecutor(10) as senders:
-            list(senders.map(lambda name: self.deliver([name], "accepted"), NAMES))
+            list(senders.map(lambda name: self.deliver(example_apps.checkout(name), "accepted", path=PATH), NAMES))
         hook.wait_for(lambda: self.delivered() == len(NAMES), what="the forwards")
         self.assertEqual(example_apps.orders(self.db), NAMES)

@@ -9,13 +9,6 @@ from sql_handlers import bind, note
 
 
 class Case(health_case.Case):
-    def event(self, event_type="order.paid", top=(), **members):
-        self.serial += 1
-        return hook.event("evt_%d" % self.serial, event_type, members, **dict(top))
-
-    def deliver(self, *args, **members):
-        self.assertAnswer(self.cgi(self.event(*args, **members)), 200)
-
     def forward(self, *keys):
         self.configure("forward = crm\n" + self.sink + "\n".join(keys))
 
@@ -35,13 +28,13 @@ class Case(health_case.Case):
 class Sinks(Case):
     @hook.long
     def test_a_corrected_type(self):
-        self.deliver()  # before there was a sink
+        self.deliver(self.next_event())  # before there was a sink
         self.age("1 hour", "webhook_inbox", "received_at")
         self.forward("event_type = order.payed, order.sent")
         for event_type in "order.paid", "order.sent", "order.paid", "customer.created":
-            self.deliver(event_type)
+            self.deliver(self.next_event(event_type))
         self.forward("event_type = order.paid, order.sent")
-        self.deliver()
+        self.deliver(self.next_event())
         self.follow(self.assertMissed("forward_missing", 2))
         self.assertEqual((sorted(self.received()), self.codes()), (["evt_2", "evt_3", "evt_4", "evt_6"], []))
 
@@ -49,10 +42,10 @@ class Sinks(Case):
     def test_a_corrected_condition(self):
         self.forward("when = body:data.object.shop nort")
         for shop in "north", "south", "north":
-            self.deliver(shop=shop)
+            self.deliver(self.next_event(shop=shop))
         self.ok("forward", "crm", "--since", "1d", "--yes")  # too early, and so it settles nothing
         self.forward("when = body:data.object.shop north")
-        self.deliver(shop="north")
+        self.deliver(self.next_event(shop="north"))
         self.assertViews(["forward_missing"], "warning")
         finding = self.assertMissed("forward_missing", 2)
         self.assertIn("cannot tell", self.assertMissed("forward_missing", 3, self.monitor_findings())["error"])
@@ -67,9 +60,9 @@ class Sinks(Case):
     @hook.slow
     def test_the_right_pattern_is_added_beside_the_wrong_one(self):
         self.forward("event_type = order.payed")
-        self.deliver()
+        self.deliver(self.next_event())
         self.forward("event_type = order.payed, order.paid")
-        self.deliver()
+        self.deliver(self.next_event())
         self.follow(self.assertMissed("forward_missing", 1))
         self.assertEqual((sorted(self.received()), self.codes()), (["evt_1", "evt_2"], []))
 
@@ -77,8 +70,8 @@ class Sinks(Case):
     def test_skipped_events_are_never_sent(self):
         latest = "order = all", "latest = on"
         self.forward("event_type = order.sent, order.payed", *latest)
-        self.deliver("order.sent")  # waits for the dispatcher, and must not be superseded by a skipped event
-        self.deliver()
+        self.deliver(self.next_event("order.sent"))  # waits for the dispatcher, and must not be superseded by a skipped event
+        self.deliver(self.next_event())
         self.forward("event_type = order.sent, order.paid", *latest)
         self.assertEqual(self.run_("forward", "crm", "--since", "1d", "--skip", "--yes").returncode, 2)
         self.assertIn("1 skipped for crm", self.dismiss(self.assertMissed("forward_missing", 1)))
@@ -91,23 +84,23 @@ class Sinks(Case):
     @hook.slow
     def test_changes_that_miss_nothing(self):
         self.forward("event_type = order.paid", "when = body:data.object.shop north")
-        self.deliver(shop="north")
-        self.deliver(shop="south")
-        self.deliver("order.sent", shop="north")
+        self.deliver(self.next_event(shop="north"))
+        self.deliver(self.next_event(shop="south"))
+        self.deliver(self.next_event("order.sent", shop="north"))
         self.forward("event_type = order.sent, order.paid", "when = body:data.object.shop north")
         self.assertEqual((self.codes(), self.monitor_findings()), ([], []))
         self.forward("event_type = order.paid", "when = body:data.object.shop east")
-        self.deliver(shop="east")
+        self.deliver(self.next_event(shop="east"))
         self.assertEqual(self.codes(), [])
 
     @hook.slow
     def test_purged_and_test_events_do_not_count(self):
         self.forward("event_type = order.payed")
-        self.deliver()
-        self.deliver()
+        self.deliver(self.next_event())
+        self.deliver(self.next_event())
         self.db.sql("UPDATE webhook_inbox SET test = true WHERE event_id = 'evt_1'")
         self.forward("event_type = order.paid")
-        self.deliver()
+        self.deliver(self.next_event())
         self.assertMissed("forward_missing", 1)
         self.db.sql("UPDATE webhook_inbox SET payload = '{}', raw_body = NULL WHERE event_id = 'evt_2'")
         self.assertEqual(self.codes(), [])
@@ -116,12 +109,12 @@ class Sinks(Case):
     def test_the_monitor_needs_a_forward_of_the_current_filter(self):
         self.forward("when = body:data.object.shop north")
         for _ in range(3):
-            self.deliver(shop="north")
+            self.deliver(self.next_event(shop="north"))
         self.assertEqual(self.monitor_findings(), [])
         self.forward("when = body:data.object.shop nort")
-        self.deliver(shop="north")
+        self.deliver(self.next_event(shop="north"))
         self.assertIn("may not read payloads", self.assertMissed("filter_unmatched", 4, self.monitor_findings())["error"])
-        self.deliver(shop="nort")
+        self.deliver(self.next_event(shop="nort"))
         self.assertEqual(self.monitor_findings(), [])
 
 
@@ -129,7 +122,7 @@ class Bindings(Case):
     def setUp(self):
         super().setUp()
         self.db.sql(note("f") + bind("order.sent", "f(jsonb)"))
-        self.deliver("order.sent")
+        self.deliver(self.next_event("order.sent"))
 
     @hook.long
     def test_every_way_to_correct_one(self):
@@ -141,9 +134,9 @@ class Bindings(Case):
                 ("'stripe', 'e.piad'", "TRUNCATE webhook_handlers;" + bind("e.paid", "f(jsonb)")))):
             with self.subTest(correction):
                 self.db.sql("DELETE FROM hookonce_former_bindings; INSERT INTO webhook_handlers VALUES (%s, 'f(jsonb)')" % wrong)
-                self.deliver("abcde"[n] + ".paid")
+                self.deliver(self.next_event("abcde"[n] + ".paid"))
                 self.db.sql(correction)
-                self.deliver("abcde"[n] + ".paid")
+                self.deliver(self.next_event("abcde"[n] + ".paid"))
                 self.follow(self.assertMissed("handler_unmatched", 1))
                 self.ok("worker", "--drain")
                 self.assertEqual(self.db.count("webhook_inbox", "outcome <> 'processed'"), 0)
@@ -152,8 +145,8 @@ class Bindings(Case):
     @hook.slow
     def test_skipping_leaves_other_events_alone(self):
         self.db.sql(bind("order.payed", "f(jsonb)"))
-        self.deliver()
-        self.deliver("customer.created")
+        self.deliver(self.next_event())
+        self.deliver(self.next_event("customer.created"))
         self.db.sql("UPDATE webhook_handlers SET event_type = 'order.paid' WHERE event_type = 'order.payed'")
         self.assertViews(["handler_unmatched"], "warning")
         self.dismiss(self.assertMissed("handler_unmatched", 1, self.monitor_findings()))
@@ -163,7 +156,7 @@ class Bindings(Case):
     def test_a_further_binding_is_no_correction(self):
         self.db.sql(bind("payout.failed", "f(jsonb)") + ";" + bind("coupon.created", "f(jsonb)"))
         self.db.sql("DELETE FROM webhook_handlers WHERE event_type = 'coupon.created'")
-        self.deliver()
+        self.deliver(self.next_event())
         self.db.sql("DELETE FROM webhook_handlers")  # as a deployment's script does
         self.db.sql(";".join(bind(event_type, "f(jsonb)") for event_type in ("order.sent", "payout.failed", "order.paid")))
         self.assertEqual(self.codes(), [])
@@ -174,9 +167,9 @@ class Endpoints(Case):
     def test_a_corrected_account(self):
         self.configure("account = acct_wrong")
         for top in {"account": "acct_1"}, {"account": "acct_2"}, {"context": "acct_1"}:
-            self.deliver(top=top)
+            self.deliver(self.next_event(top=top))
         self.configure("account = acct_1")
-        self.deliver(top={"account": "acct_1"})
+        self.deliver(self.next_event(top={"account": "acct_1"}))
         self.assertMissed("events_filtered", 2, self.monitor_findings())
         self.follow(self.assertMissed("events_filtered", 2))
         self.assertEqual(self.codes(), [])
@@ -188,20 +181,20 @@ class Endpoints(Case):
     def test_the_suggested_skip_takes_only_excluded_events(self):
         self.configure("account = acct_1")
         for account in "acct_2", "acct_1", "acct_2":
-            self.deliver(top={"account": account})
+            self.deliver(self.next_event(top={"account": account}))
         self.configure("account = any")
         self.assertEqual(self.dismiss(self.assertMissed("events_filtered", 2)), "2 skipped\n")
         self.assertEqual(self.db.one("SELECT event_id FROM webhook_inbox WHERE last_error IS NULL"), "evt_2")
 
     @hook.long
     def test_a_misrouted_event(self):
-        first, second = self.event(), self.event()
+        first, second = self.next_event(), self.next_event()
         for body in first, second:
             self.assertAnswer(self.cgi(body, path="/typo"), 404)
-        self.assertAnswer(self.cgi(self.event(), path="/typo", secret="whsec_of_a_stranger"), 404)
+        self.assertAnswer(self.cgi(self.next_event(), path="/typo", secret="whsec_of_a_stranger"), 404)
         self.assertMissed("deliveries_misrouted", 2)
         self.age("1 min", "webhook_answers", "first_at", "last_at")
-        self.deliver()
+        self.deliver(self.next_event())
         path, events = self.assertMissed("deliveries_misrouted", 2)["error"].split("; events: ")
         self.assertEqual((path, sorted(events.split(", "))), ("no_such_endpoint: /typo", ["evt_1", "evt_2"]))
         self.assertAnswer(self.cgi(first), 200)

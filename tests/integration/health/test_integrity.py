@@ -136,17 +136,14 @@ class RowLevelSecurity(Roles):
     @hook.slow
     def test_a_running_responder_does_not_ignore_events_whose_binding_is_hidden(self):
         self.handler("NULL", "customer.created")
-        responder = self.responder()
-
-        def deliver(n):
-            body = hook.event("evt_%d" % n, "customer.created", {"id": "cus_1"})
-            return responder.request(hook.signed(body), body)
-        for n in range(3):
-            self.assertAnswer(deliver(n), 200, "processed")
+        self.via = self.responder()
+        *earlier, last = (hook.event("evt_%d" % n, "customer.created", {"id": "cus_1"}) for n in range(4))
+        for body in earlier:
+            self.deliver(body, "processed")
         self.db.sql("ALTER TABLE webhook_handlers ENABLE ROW LEVEL SECURITY")
-        self.assertAnswer(deliver(3), 500)
+        self.deliver(last, status=500)
         self.db.sql("CREATE POLICY p ON webhook_handlers USING (true); ALTER TABLE invoices ENABLE ROW LEVEL SECURITY")
-        self.assertAnswer(deliver(3), 200, "processed")
+        self.deliver(last, "processed")
 
     def test_the_list_of_tables_is_complete(self):
         with open(os.path.join(hook.ROOT, "src/postgres/db_policies.c")) as source, open(os.path.join(hook.ROOT, "db/schema.sql")) as schema:

@@ -8,20 +8,16 @@ from sql_handlers import bind, note
 
 
 class Lapses(health_case.Case):
-    def deliver(self, event_type="order.paid", **members):
-        self.serial += 1
-        self.assertAnswer(self.cgi(hook.event("evt_%d" % self.serial, event_type, members)), 200)
-
     def forward(self, *keys):
         self.configure("forward = crm\n" + self.sink + "\n".join(keys))
 
     @hook.long
     def test_a_deleted_binding(self):
-        self.deliver()  # before there was a handler
+        self.deliver(self.next_event())  # before there was a handler
         self.db.sql(note("f") + bind("order.paid", "f(jsonb)"))
-        self.deliver()
+        self.deliver(self.next_event())
         self.db.sql("DELETE FROM webhook_handlers")
-        self.deliver()
+        self.deliver(self.next_event())
         self.db.sql(bind("order.paid", "f(jsonb)"))
         self.assertEqual([(f["code"], f["severity"], f["subject"], f["event_type"], f["count"]) for f in self.findings()],
                          [("handler_missing", "warning", "billing", "order.paid", 1)])
@@ -41,24 +37,24 @@ class Lapses(health_case.Case):
     @hook.slow
     def test_a_handler_is_replaced_or_turned_off(self):
         self.db.sql(note("f") + bind("order.paid", "f(jsonb)"))
-        self.deliver()
+        self.deliver(self.next_event())
         self.pay()
         self.db.sql("DELETE FROM webhook_handlers")
         self.forward("event_type = order.paid")
-        self.deliver()
+        self.deliver(self.next_event())
         self.configure("builtin_handlers = off\nforward = crm\n" + self.sink + "event_type = order.paid")
         self.pay()
         self.assertEqual(self.codes(), [])
 
     @hook.slow
     def test_a_missed_forward(self):
-        self.deliver()  # before there was a sink
+        self.deliver(self.next_event())  # before there was a sink
         self.forward()
-        self.deliver()
+        self.deliver(self.next_event())
         self.configure()
-        self.deliver()
+        self.deliver(self.next_event())
         self.forward()
-        self.deliver()
+        self.deliver(self.next_event())
         self.assertViews(["forward_missing"], "warning")
         finding, = self.findings()
         self.assertEqual((finding["subject"], finding["event_type"], finding["count"]), ("crm", "order.paid", 1))
@@ -69,12 +65,12 @@ class Lapses(health_case.Case):
     @hook.slow
     def test_a_filter_is_narrowed_or_widened(self):
         self.forward()
-        self.deliver("order.sent")
+        self.deliver(self.next_event("order.sent"))
         self.forward("event_type = order.paid", "when = body:data.object.shop north")
-        self.deliver(shop="north")
-        self.deliver(shop="south")
-        self.deliver("order.sent")
-        self.deliver("customer.created")
+        self.deliver(self.next_event(shop="north"))
+        self.deliver(self.next_event(shop="south"))
+        self.deliver(self.next_event("order.sent"))
+        self.deliver(self.next_event("customer.created"))
         self.assertEqual(self.codes(), [])
         self.forward("event_type = order.paid, customer.created", "when = body:data.object.shop north", "when = body:data.object.shop south")
         self.assertEqual(self.codes(), [])

@@ -22,10 +22,6 @@ class Source(Dispatch):
         self.db.sql(HANDLER)
         self.configure()
 
-    def deliver(self):
-        for answer in self.responder().answers([(hook.signed(body), body) for body in BODIES]):
-            self.assertAnswer(answer, 200)
-
     def assertSources(self):
         right = "(source_provider, source_endpoint, source_event_id) = ('stripe', 'billing', aggregate_id)"
         self.assertEqual(self.db.count("outbox", right), len(BODIES))
@@ -40,14 +36,16 @@ class Source(Dispatch):
 
     def test_batch(self):
         self.add_deferred_trigger()
-        self.deliver()
+        for answer in self.responder().answers([(hook.signed(body), body) for body in BODIES]):
+            self.assertAnswer(answer, 200)
         self.assertSources()
 
     def test_worker(self):
         self.add_deferred_trigger()
         with open(self.conf, "a") as f:
             f.write("mode = async\n")
-        self.deliver()
+        for answer in self.responder().answers([(hook.signed(body), body) for body in BODIES]):
+            self.assertAnswer(answer, 200)
         self.assertEqual(self.db.count("outbox"), 0)
         self.drain(command="worker")
         self.assertSources()

@@ -74,11 +74,8 @@ class FallbackIds(scheme_case.Shape):
         body = json.dumps(body).encode()
         made = presets.ROWS[name][0](presets.secret_of(name), name, body, tag + str(attempt) * (name in PER_ATTEMPT))
         dropped = set(re.findall(r"header:(\S+)", values(name, "id"))) if drops_headers else ()
-        headers = {k: v for k, v in made.items() if k[0] not in "=?" and k not in dropped}
-        variables = {"QUERY_STRING": "&".join("%s=%s" % (k[1:], v) for k, v in made.items() if k[0] == "?"),
-                     "CONTENT_TYPE": made.get("=type", "application/json")}
-        body, before = made.get("=body", body), self.db.count("webhook_inbox")
-        response = self.server.request(hook.variables(body, path="/webhooks/" + name, headers=headers, **variables), body)
+        before = self.db.count("webhook_inbox")
+        response = self.server.request(*presets.request(name, body, {k: v for k, v in made.items() if k not in dropped}))
         self.assertEqual(response.status // 100, 2, response)
         return self.db.count("webhook_inbox") > before
 

@@ -68,13 +68,13 @@ class OwnId(Forward):
 
     @hook.slow
     def test_a_former_digest_does_not_hide_later_events(self):
-        def deliver(keys, order):
-            self.configure(presets.section("minio", more=keys))
-            headers = {"Authorization": "Bearer " + presets.secret_of("minio"), "X-Order": order}
-            return hook.cgi(self.env, hook.variables(b'{"EventName": "e"}', path="/webhooks/minio", headers=headers), b'{"EventName": "e"}').word
-        self.assertEqual([deliver("", "1"), deliver("id = header:X-Order\n", "1")], ["ignored", "duplicate"])
+        own_id, token = "id = header:X-Order\n", {"Authorization": "Bearer " + presets.secret_of("minio")}
+        first, second = (presets.request("minio", b'{"EventName": "e"}', {**token, "X-Order": order}) for order in "12")
+        for keys, word in ("", "ignored"), (own_id, "duplicate"):
+            self.write_conf(presets.section("minio", more=keys))
+            self.assertEqual(hook.cgi(self.env, *first).word, word)
         simulated_time.advance(2 * 86400, self.db, self.dir)
-        self.assertEqual(deliver("id = header:X-Order\n", "2"), "ignored")
+        self.assertEqual(hook.cgi(self.env, *second).word, "ignored")
 
 
 @hook.slow

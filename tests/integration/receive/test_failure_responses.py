@@ -27,15 +27,8 @@ MEND = "UPDATE state SET broken = false"
 class Answers(hook.Case):
     def setUp(self):
         super().setUp()
-        folder = hook.tempfile.mkdtemp(prefix="answers")
-        self.addCleanup(hook.shutil.rmtree, folder, True)
-        self.env = hook.environment(HOOKONCE_CONF=os.path.join(folder, "hookonce.conf"))
-        with open(self.env["HOOKONCE_CONF"], "w") as f:
-            f.write("database = %s\n" % self.db.url)
-            for name, provider, _, _, secret, _, _ in senders.ROWS:
-                f.write("[endpoint %s]\npath = /%s\nprovider = %s\nsecret = %s\npatience = 10s\n%s"
-                        % (name, name, provider, secret, senders.MORE.get(name, "")))
-        os.chmod(f.name, 0o600)
+        self.write_conf(*("[endpoint %s]\npath = /%s\nprovider = %s\nsecret = %s\npatience = 10s\n%s"
+                          % (name, name, provider, secret, senders.MORE.get(name, "")) for name, provider, _, _, secret, _, _ in senders.ROWS))
         self.db.sql(HANDLER + "".join("INSERT INTO webhook_handlers VALUES ('%s', '*', 'effect(jsonb,jsonb)');" % provider
                                       for provider in {"acme", *(row[1] for row in senders.ROWS)}))
 

@@ -1,4 +1,5 @@
 """No silent failure: failed events, test traffic and misrouted deliveries are recorded as such."""
+import contextlib
 import fcntl
 import glob
 import hmac
@@ -96,12 +97,14 @@ class Failures(Signals):
         self.assertEqual(self.open(), [("evt_2", "1")])
         self.assertIn("refunded", self.cli("log"))
 
-    def outage(self, deliver):
+    @contextlib.contextmanager
+    def outage(self):
+        """Yields the events to deliver while the database rejects logins."""
         env, role = self.role()
         self.grant(role)
         self.write(CONF % (env["DATABASE_URL"], hook.SECRET))
         self.db.sql("ALTER ROLE %s NOLOGIN" % role)
-        deliver([hook.paid(name) for name in ("evt_1", "evt_2", "evt_1")])
+        yield [hook.paid(name) for name in ("evt_1", "evt_2", "evt_1")]
         self.db.sql("ALTER ROLE %s LOGIN" % role)
         self.next_minute()
         hook.wait_for(lambda: self.open() == [("evt_1", "2"), ("evt_2", "1")], 90)
@@ -109,16 +112,17 @@ class Failures(Signals):
     @hook.slow
     def test_outage_under_cgi(self):
         """No request and no command follows the outage."""
-        self.outage(lambda bodies: [self.cgi(body) for body in bodies])
+        with self.outage() as bodies:
+            for body in bodies:
+                self.cgi(body)
 
     @hook.slow
     def test_responder_ends_during_outage(self):
-        def deliver(bodies):
+        with self.outage() as bodies:
             responder = self.responder()
             for body in bodies:
                 responder.request(hook.signed(body), body)
             responder.stop()
-        self.outage(deliver)
 
     def test_list_overflows(self):
         self.break_inbox()

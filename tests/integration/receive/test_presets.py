@@ -9,10 +9,10 @@ import subprocess
 import tempfile
 import threading
 import time
-import urllib.parse
 
 import gateways
 import hook
+import presets
 import sns
 from presets import FETCHES_KEYS, PUBLIC, ROWS, SECRETS, WHSEC, b64, pair, run, secret_of, section
 
@@ -30,22 +30,6 @@ def body_of(members, tag):
 
 
 class Presets(hook.Case):
-    def configure(self, text):
-        conf = tempfile.NamedTemporaryFile("w", suffix=".conf")
-        self.addCleanup(conf.close)
-        conf.write("database = %s\n%s" % (self.db.url, text))
-        conf.flush()
-        self.env = hook.environment(HOOKONCE_CONF=conf.name)
-        return conf.name
-
-    def send(self, r, name, body, headers, **more):
-        """A header that begins with ? is an argument of the URL; =body and =type take the place of the body and its type."""
-        body = headers.get("=body", body)
-        more.setdefault("CONTENT_TYPE", headers.get("=type", "application/json"))
-        query = urllib.parse.urlencode({k[1:]: v for k, v in headers.items() if k[0] == "?"})
-        headers = {k: v for k, v in headers.items() if k[0] not in "?="}
-        return r.request(hook.variables(body, path="/webhooks/" + name, headers=headers, QUERY_STRING=query, **more), body)
-
     def judge(self, r, name):
         """Good, again, a changed byte, another key, nothing signed."""
         sign, members, want_id, want_type = ROWS[name]
@@ -54,13 +38,13 @@ class Presets(hook.Case):
         body = body_of(members, tag)
         good = sign(secret, name, body, tag)
         if name not in TOKENS | INSIDE | FETCHES_KEYS:
-            changed = self.send(r, name, body[:-1] + b" " + body[-1:], good)
+            changed = r.request(*presets.request(name, body[:-1] + b" " + body[-1:], good))
             self.assertAnswer(changed, refused, "body_not_signed" if name in ("netlify", "twilio-events", "vonage") else "signature_mismatch")
         other = sign(OTHER.get(secret, "user:another"), name, body, tag)
-        self.assertAnswer(self.send(r, name, body, other), refused, "claim_mismatch" if name in FETCHES_KEYS else "signature_mismatch")
-        self.assertAnswer(self.send(r, name, body, {}), 503 if name == "vonage" else refused, "signature_missing")
+        self.assertAnswer(r.request(*presets.request(name, body, other)), refused, "claim_mismatch" if name in FETCHES_KEYS else "signature_mismatch")
+        self.assertAnswer(r.request(*presets.request(name, body, {})), 503 if name == "vonage" else refused, "signature_missing")
         for word in "ignored", "duplicate":
-            self.assertAnswer(self.send(r, name, body, sign(secret, name, body, tag)), 204 if name == "discord" else 200, word)
+            self.assertAnswer(r.request(*presets.request(name, body, sign(secret, name, body, tag))), 204 if name == "discord" else 200, word)
         want = want_id.replace("{tag}", tag).replace("{digest}", hashlib.sha256(body).hexdigest())
         self.assertEqual(self.db.sql("SELECT provider, event_id, event_type, deliveries FROM webhook_inbox"
                                      " WHERE endpoint = '%s'" % name), [(name, want, want_type, "2")])
@@ -70,7 +54,7 @@ class Presets(hook.Case):
         """Guarantees 2 and 5, for each provider that its name is enough for."""
         names = sorted(ROWS)
         for at in range(0, len(names), AT_ONCE):
-            self.configure("".join(section(name) for name in names[at:at + AT_ONCE]))
+            self.write_conf("".join(section(name) for name in names[at:at + AT_ONCE]))
             r = self.responder()
             for name in names[at:at + AT_ONCE]:
                 with self.subTest(name):
@@ -78,7 +62,7 @@ class Presets(hook.Case):
 
     def test_questions(self):
         """What a provider asks before its first event is answered as it wants."""
-        self.configure("".join(section(name) for name in ("front", "mailchimp", "meta", "nylas", "okta", "trello", "whatsapp")))
+        self.write_conf("".join(section(name) for name in ("front", "mailchimp", "meta", "nylas", "okta", "trello", "whatsapp")))
         r = self.responder()
         for name, headers, method, want in (
                 ("whatsapp", {"?hub.mode": "subscribe", "?hub.challenge": "1158"}, "GET", b"1158"),
@@ -87,7 +71,7 @@ class Presets(hook.Case):
                 ("okta", {"X-Okta-Verification-Challenge": "bc"}, "GET", b'{"verification":"bc"}'),
                 ("front", {"X-Front-Challenge": "bc"}, "POST", b'{"challenge":"bc"}')):
             with self.subTest(name):
-                answer = self.send(r, name, b"", headers, method=method)
+                answer = r.request(*presets.request(name, b"", headers, method=method))
                 self.assertAnswer(answer, 200)
                 self.assertEqual(answer.body.strip(), want)
         self.assertEqual(self.db.count("webhook_inbox"), 0)
@@ -100,48 +84,48 @@ class Presets(hook.Case):
                   {"MessageID": None, "RecordType": "SubscriptionChange", "ChangedAt": "2026-12-01T10:53:34.416071Z"}]
         events.append({**events[0], "Recipient": "b@example.com"})
         mails = [{"message-id": "m", "event": "delivered", "ts_event": 17, "email": email} for email in ("a@example.com", "b@example.com")]
-        self.configure(section("postmark") + section("brevo"))
+        self.write_conf(section("postmark") + section("brevo"))
         r = self.responder()
         for word in "ignored", "duplicate":
             for name, event in [("postmark", event) for event in events] + [("brevo", mail) for mail in mails]:
                 headers = ROWS[name][0](secret_of(name), name, b"", "x")
                 with self.subTest(event):
-                    self.assertAnswer(self.send(r, name, json.dumps(event).encode(), headers), 200, word)
+                    self.assertAnswer(r.request(*presets.request(name, json.dumps(event).encode(), headers)), 200, word)
 
     def test_list_with_a_merge(self):
         """HubSpot names a merge's objects otherwise: it must not hold up the events beside it."""
         events = [{"eventId": 1, "subscriptionType": "contact.creation", "objectId": 7, "occurredAt": 17},
                   {"eventId": 2, "subscriptionType": "contact.merge", "primaryObjectId": 7, "mergedObjectIds": [8], "occurredAt": 18}]
-        self.configure(section("hubspot"))
+        self.write_conf(section("hubspot"))
         body = json.dumps(events).encode()
-        answer = self.send(self.responder(), "hubspot", body, ROWS["hubspot"][0](secret_of("hubspot"), "hubspot", body, "x"))
+        answer = self.responder().request(*presets.request("hubspot", body, ROWS["hubspot"][0](secret_of("hubspot"), "hubspot", body, "x")))
         self.assertAnswer(answer, 200)
         self.assertEqual(self.db.sql("SELECT event_id FROM webhook_inbox ORDER BY 1"), [("1:contact.creation:7:17",), ("2:contact.merge:18",)])
 
     def test_own_keys_win(self):
         """What the file says counts before the preset's, above the provider's line and below it."""
-        self.configure("[endpoint linear]\npath = /webhooks/linear\nid = digest\nprovider = Linear\nsecret = a secret\n"
-                       "sender = tracker\ntype = is:any\n")
+        self.write_conf("[endpoint linear]\npath = /webhooks/linear\nid = digest\nprovider = Linear\nsecret = a secret\n"
+                        "sender = tracker\ntype = is:any\n")
         r, body = self.responder(), b'{"type": "Issue"}'
-        self.assertAnswer(self.send(r, "linear", body, ROWS["linear"][0]("a secret", "linear", body, "x")), 200, "ignored")
+        self.assertAnswer(r.request(*presets.request("linear", body, ROWS["linear"][0]("a secret", "linear", body, "x"))), 200, "ignored")
         self.assertEqual(self.db.sql("SELECT provider, event_id, event_type FROM webhook_inbox"),
                          [("tracker", hashlib.sha256(body).hexdigest(), "any")])
 
     def test_published_vectors(self):
         """Atlassian's and HubSpot's own: the signature holds, and what is wrong is what comes behind it."""
-        self.configure(section("jira").replace("a secret", "It's a Secret to Everybody") + "[endpoint hubspot]\n"
-                       "path = /webhooks/hubspot\nprovider = hubspot\nsecret = yyyyyyyy-yyyy-yyyy-yyyy-yyyyyyyyyyyy\n"
-                       "url = https://www.example.com/webhook_uri\n")
+        self.write_conf(section("jira").replace("a secret", "It's a Secret to Everybody") + "[endpoint hubspot]\n"
+                        "path = /webhooks/hubspot\nprovider = hubspot\nsecret = yyyyyyyy-yyyy-yyyy-yyyy-yyyyyyyyyyyy\n"
+                        "url = https://www.example.com/webhook_uri\n")
         r = self.responder()
-        self.assertAnswer(self.send(r, "jira", b"Hello World!", {
-            "X-Hub-Signature": "sha256=a4771c39fbe90f317c7824e83ddef3caae9cb3d976c214ace1f2937e133263c9"}), 400, "not_json")
-        self.assertAnswer(self.send(r, "hubspot", b"{'example_field':'example_value'}", {
+        self.assertAnswer(r.request(*presets.request("jira", b"Hello World!", {
+            "X-Hub-Signature": "sha256=a4771c39fbe90f317c7824e83ddef3caae9cb3d976c214ace1f2937e133263c9"})), 400, "not_json")
+        self.assertAnswer(r.request(*presets.request("hubspot", b"{'example_field':'example_value'}", {
             "X-HubSpot-Signature-v3": "K36dawei4A+QBNolUOqo7s91KQDWQ5MXZ/QufNYuk/Y=",
-            "X-HubSpot-Request-Timestamp": "1693657560000"}), 400, "signature_stale")
+            "X-HubSpot-Request-Timestamp": "1693657560000"})), 400, "signature_stale")
 
     def test_configuration(self):
         """What is in effect is printed, and means the same when it is read again."""
-        name = self.configure(section("typeform", "TypeForm") + section("hubspot"))
+        name = self.write_conf(section("typeform", "TypeForm") + section("hubspot"))
         first = subprocess.run([hook.OPERATOR, "config", "--config", name], capture_output=True, text=True, check=True).stdout
         self.assertIn("\nprovider = typeform\n", first)
         self.assertIn("\nheader = Typeform-Signature\n", first)

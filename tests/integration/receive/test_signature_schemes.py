@@ -122,18 +122,16 @@ class Names(Shape):
         keys = "[endpoint p]\npath = /p\nprovider = hmac\nsecret = k\nheader = X-Token\nsigned = none\n"
         joined = keys + "id = body:MessageID + header:X-Part + body:RecordType\nid = body:n\ntype = body:RecordType + body:a.b\ntype = is:a + b\n"
         r = self.start(joined)
-
-        def send(part="1", **body):
-            return self.send(r, "/p", json.dumps(body).encode(), {"HTTP_X_TOKEN": "k", "HTTP_X_PART": part})
+        headers = {"HTTP_X_TOKEN": "k", "HTTP_X_PART": "1"}
         for body in ({"MessageID": "m", "RecordType": "Open"}, {"MessageID": "m", "RecordType": "Bounce"}):
-            self.assertAnswer(send(**body, tries=1), 200, "ignored")
-            self.assertAnswer(send(**body, tries=2), 200, "duplicate")
-        self.assertAnswer(send("2", MessageID="m", RecordType="Open", a={"b": "x"}), 200, "ignored")
-        self.assertAnswer(send(MessageID="m", n=7), 200, "ignored")  # one is missing: the next place counts
+            for tries, word in (1, "ignored"), (2, "duplicate"):
+                self.assertAnswer(r.post("/p", json.dumps({**body, "tries": tries}).encode(), headers), 200, word)
+        self.assertAnswer(r.post("/p", b'{"MessageID": "m", "RecordType": "Open", "a": {"b": "x"}}', {**headers, "HTTP_X_PART": "2"}), 200, "ignored")
+        self.assertAnswer(r.post("/p", b'{"MessageID": "m", "n": 7}', headers), 200, "ignored")  # one is missing: the next place counts
         self.assertEqual(self.receipts(), [
             ("m:1:Open", "a + b", "2"), ("m:1:Bounce", "a + b", "2"), ("m:2:Open", "Open:x", "1"), ("7", "a + b", "1")])
-        self.assertAnswer(send(MessageID="m"), 200, "ignored")
-        self.assertAnswer(send(MessageID="m" * 250, RecordType="Open"), 200, "ignored")
+        for body in {"MessageID": "m"}, {"MessageID": "m" * 250, "RecordType": "Open"}:
+            self.assertAnswer(r.post("/p", json.dumps(body).encode(), headers), 200, "ignored")
         self.assertEqual([len(x[0]) for x in self.receipts()[4:]], [64, 64])
         self.assertIn("id = body:MessageID + header:X-Part + body:RecordType\n", self.operator("config").stdout)
         for wrong in ("body:a + body:", "body:a + header:", "body:%s + digest" % ("x" * 5000)):
@@ -274,15 +272,11 @@ class PublicKeys(Shape):
                 self.configure(keys % (name, secret))
                 r = self.responder(PUBLIC_KEY=pem.replace("\r\n", "\\n"))
                 t, body = str(int(hook.time.time())), b'{"id": "%s%d"}' % (name.encode(), n)
-
-                def send(by, text=body, sent=body):
-                    return self.send(r, "/p", sent, {"HTTP_X_TIME": t, "HTTP_X_SIGN": by and b64(self.sign(by, t.encode() + text))})
                 with self.subTest(name, secret=secret):
-                    self.assertAnswer(send(other), 400, "signature_mismatch")
-                    self.assertAnswer(send(key, sent=body + b" "), 400, "signature_mismatch")
-                    self.assertAnswer(send(None), 400, "signature_missing")
-                    self.assertAnswer(send(key), 200, "ignored")
-                    self.assertAnswer(send(key), 200, "duplicate")
+                    for by, sent, status, word in ((other, body, 400, "signature_mismatch"), (key, body + b" ", 400, "signature_mismatch"),
+                                                   (None, body, 400, "signature_missing"), (key, body, 200, "ignored"), (key, body, 200, "duplicate")):
+                        headers = {"HTTP_X_TIME": t, "HTTP_X_SIGN": by and b64(self.sign(by, t.encode() + body))}
+                        self.assertAnswer(r.post("/p", sent, headers), status, word)
                 r.stop()
             self.configure(keys % (name, b64(public)))
             self.assertIn("only its provider can sign", self.operator("sign", "--endpoint", "p", self.conf).stderr)
@@ -310,21 +304,18 @@ class PublicKeys(Shape):
         r = self.start(section % ("p", "p", secret) + section % ("t", "t", secret) + "key = text\n"
                        + section % ("both", "both", shared) + "secret = %s\n" % secret)
         t, body = int(hook.time.time()), b'{"type": "a"}'
-
-        def send(path, text, id="m"):
-            return self.send(r, path, body, {"HTTP_WEBHOOK_ID": id, "HTTP_WEBHOOK_TIMESTAMP": str(t),
-                                             "HTTP_WEBHOOK_SIGNATURE": text})
+        headers = {"HTTP_WEBHOOK_ID": "m", "HTTP_WEBHOOK_TIMESTAMP": str(t)}
         content = b"m.%d." % t + body
         good, old = "v1a," + b64(self.sign(key, content)), "v1," + b64(hmac.new(b"s" * 32, content, "sha256").digest())
         for path, text, outcome in (("/p", good, "ignored"), ("/p", old + " " + good, "duplicate"), ("/t", good, "ignored"),
                                     ("/both", old, "ignored"), ("/both", good, "duplicate")):
-            self.assertAnswer(send(path, text), 200, outcome)
-        self.assertAnswer(send("/p", good, "n"), 400, "signature_mismatch")
+            self.assertAnswer(r.post(path, body, {**headers, "HTTP_WEBHOOK_SIGNATURE": text}), 200, outcome)
+        self.assertAnswer(r.post("/p", body, {**headers, "HTTP_WEBHOOK_SIGNATURE": good, "HTTP_WEBHOOK_ID": "n"}), 400, "signature_mismatch")
         for known in (public[-32:], public, secret.encode(), secret[5:].encode()):
             forged = b64(hmac.new(known, content, "sha256").digest())
             for path in ("/p", "/t", "/both"):
-                self.assertEqual(send(path, "v1," + forged).status, 400)
-                self.assertEqual(send(path, "v1a," + forged).status, 400)
+                self.assertEqual(r.post(path, body, {**headers, "HTTP_WEBHOOK_SIGNATURE": "v1," + forged}).status, 400)
+                self.assertEqual(r.post(path, body, {**headers, "HTTP_WEBHOOK_SIGNATURE": "v1a," + forged}).status, 400)
         # a public key that does not say so would be a secret that everybody may know
         self.assertIn("prefix it with whpk_", self.refused(section % ("p", "p", b64(public))))
         plain = self.start(section % ("raw", "raw", b64(public[-32:])))
@@ -433,33 +424,26 @@ class Bodies(Shape):
                        "\nid = body:notificationItems.0.NotificationRequestItem.pspReference"
                        " + body:notificationItems.0.NotificationRequestItem.eventCode\n"
                        "type = body:notificationItems.0.NotificationRequestItem.eventCode\n")
-
-        def send(sign="Ny9gS2veKo5E4w8/OL6xz1/wvT/hYkAXy1xNc/QvO4I=", **more):
-            item = {"pspReference": "7914073381342284", "merchantAccountCode": "TestMerchant", "eventCode": "AUTHORISATION",
-                    "merchantReference": "TestPayment-1407325143704", "amount": {"value": 1130, "currency": "EUR"},
-                    "success": "true", "additionalData": {"hmacSignature": sign}, **more}
-            body = {"live": "false", "notificationItems": [{"NotificationRequestItem": item}]}
-            return self.send(r, "/a", json.dumps(body).encode(), {})
-        answer = send()
+        item = {"pspReference": "7914073381342284", "merchantAccountCode": "TestMerchant", "eventCode": "AUTHORISATION",
+                "merchantReference": "TestPayment-1407325143704", "amount": {"value": 1130, "currency": "EUR"},
+                "success": "true", "additionalData": {"hmacSignature": "Ny9gS2veKo5E4w8/OL6xz1/wvT/hYkAXy1xNc/QvO4I="}}
+        body = b'{"live": "false", "notificationItems": [{"NotificationRequestItem": %s}]}'
+        answer = r.post("/a", body % json.dumps(item).encode(), {})
         self.assertEqual((answer.status, answer.body.strip()), (200, b"[accepted]"), answer)
-        self.assertEqual(send(eventDate="later").status, 200)
+        self.assertEqual(r.post("/a", body % json.dumps({**item, "eventDate": "later"}).encode(), {}).status, 200)
         for change in ({"success": "false"}, {"amount": {"value": 1131, "currency": "EUR"}}, {"pspReference": "1"},
-                       {"sign": "Ny9gS2veKo5E4w8/OL6xz1/wvT/hYkAXy1xNc/QvO4J="}, {"sign": "AAAA"}):
-            self.assertEqual(send(**change).status, 400, change)
+                       {"additionalData": {"hmacSignature": "Ny9gS2veKo5E4w8/OL6xz1/wvT/hYkAXy1xNc/QvO4J="}}, {"additionalData": {"hmacSignature": "AAAA"}}):
+            self.assertEqual(r.post("/a", body % json.dumps({**item, **change}).encode(), {}).status, 400, change)
         self.assertEqual(self.receipts(), [("7914073381342284:AUTHORISATION", "AUTHORISATION", "2")])
 
     def test_kofi(self):
         """A form whose one field is the event in JSON, and has the secret in it."""
         r = self.start("[endpoint f]\npath = /f\nprovider = hmac\nsecret = 8a1-tok\nsigned = none\nform = data\n"
                        "signature = body:verification_token\nid = body:message_id\ntype = body:type\n")
-
-        def send(token, **more):
-            event = {"verification_token": token, "message_id": "m1", "type": "Donation", "amount": "3.00", **more}
-            return self.send(r, "/f", b"data=" + urllib.parse.quote_plus(json.dumps(event)).encode(), {"CONTENT_TYPE": FORM})
-        self.assertAnswer(send("8a1-tok"), 200, "ignored")
-        self.assertAnswer(send("8a1-tok"), 200, "duplicate")
-        for token, word in (("8a1-toK", "signature_mismatch"), ("", "signature_missing"), (None, "signature_missing")):
-            self.assertAnswer(send(token), 400, word)
+        for token, status, word in (("8a1-tok", 200, "ignored"), ("8a1-tok", 200, "duplicate"), ("8a1-toK", 400, "signature_mismatch"),
+                                    ("", 400, "signature_missing"), (None, 400, "signature_missing")):
+            event = {"verification_token": token, "message_id": "m1", "type": "Donation", "amount": "3.00"}
+            self.assertAnswer(r.post("/f", b"data=" + urllib.parse.quote_plus(json.dumps(event)).encode(), {"CONTENT_TYPE": FORM}), status, word)
         self.assertAnswer(self.send(r, "/f", b"a=1", {"CONTENT_TYPE": FORM}), 400, "signature_missing")
         self.assertEqual(self.db.one("SELECT payload ->> 'amount' FROM webhook_inbox"), "3.00")
 
@@ -467,19 +451,18 @@ class Bodies(Shape):
         """MD5, a time as text or in milliseconds, and a header within the signed text."""
         r = self.start("[endpoint p]\npath = /p\nprovider = hmac\nsecret = k\nheader = X-Sig\nhash = md5\nid = digest\n"
                        "timestamp = X-Time\nsigned = {time}.{header:X-Nonce}.{query:data.id}.{body}\ntype = is:a\n")
-
-        def send(form, age=0, nonce="n", signed="n"):
+        cases = []
+        for form in ("ms", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%dT%H:%M:%SZ", "%Y-%m-%dT%H:%M:%S.123Z", "%Y-%m-%dT%H:%M:%S+00:00"):
+            cases += (form, 0, "n", 200, "ignored"), (form, 400, "n", 400, "signature_stale"), (form, 0, "m", 400, "signature_mismatch")
+        cases.append(("%Y-%m-%dT%H:%M:%S-01:00", 3600, "n", 200, "ignored"))
+        for form in ("%Y-%m-%d", "%Y-%m-%dT%H:%M", "%Y-%m-%dT%H:%M:%SZx", "%s.5", "%Y-%m-%dT%H:%M:%S+1"):
+            cases.append((form, 0, "n", 400, "signature_malformed"))
+        for form, age, nonce, status, word in cases:
             body, at = b'{"t": "%s"}' % form.encode(), hook.time.time() - age
             t = str(int(at * 1000)) if form == "ms" else hook.time.strftime(form, hook.time.gmtime(at))
-            mark = mac("k", ("%s.%s.7." % (t, signed)).encode() + body, "md5").hex()
-            return self.send(r, "/p", body, {"HTTP_X_SIG": mark, "HTTP_X_TIME": t, "HTTP_X_NONCE": nonce, "QUERY_STRING": "data.id=7"})
-        for form in ("ms", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%dT%H:%M:%SZ", "%Y-%m-%dT%H:%M:%S.123Z", "%Y-%m-%dT%H:%M:%S+00:00"):
-            self.assertAnswer(send(form), 200, "ignored")
-            self.assertAnswer(send(form, 400), 400, "signature_stale")
-            self.assertAnswer(send(form, nonce="m"), 400, "signature_mismatch")
-        self.assertAnswer(send("%Y-%m-%dT%H:%M:%S-01:00", 3600), 200, "ignored")
-        for form in ("%Y-%m-%d", "%Y-%m-%dT%H:%M", "%Y-%m-%dT%H:%M:%SZx", "%s.5", "%Y-%m-%dT%H:%M:%S+1"):
-            self.assertAnswer(send(form), 400, "signature_malformed")
+            mark = mac("k", ("%s.n.7." % t).encode() + body, "md5").hex()
+            with self.subTest(form, age=age, nonce=nonce):
+                self.assertAnswer(r.post("/p", body, {"HTTP_X_SIG": mark, "HTTP_X_TIME": t, "HTTP_X_NONCE": nonce, "QUERY_STRING": "data.id=7"}), status, word)
 
     def test_mistakes(self):
         keys = "[endpoint p]\npath = /p\nprovider = hmac\nsecret = k\nheader = X-Sig\nid = digest\ntype = is:a\n"

@@ -141,15 +141,11 @@ class Soak(hook.Case):
         self.addCleanup(receiver.close)
         folder = tempfile.TemporaryDirectory(prefix="hooksoak", dir="/var/tmp")  # /tmp may be a tmpfs
         self.addCleanup(folder.cleanup)
-        with open(folder.name + "/conf", "w") as f:
-            os.chmod(f.name, 0o600)
-            f.write("database = %s\nspool = %s/spool\n" % (self.db.url, folder.name))
-            for mode in MODES:
-                f.write("[endpoint %s]\npath = /%s\nprovider = stripe\nsecret = %s\nmode = %s\n" % (mode, mode, hook.SECRET, mode))
-                f.write(soak_forwards.configuration(mode, self.application_port))
-            f.write("[sink http]\ntype = http\nurl = %s\nsecret = whsec_%s\ntimeout = 2s\n" % (receiver.url, KEY))
-        self.conf, self.env = f.name, hook.environment(HOOKONCE_CONF=f.name)
-        subprocess.run([hook.OPERATOR, "config"], env=self.env, check=True, stdout=subprocess.DEVNULL)
+        endpoints = ("[endpoint %s]\npath = /%s\nprovider = stripe\nsecret = %s\nmode = %s\n" % (mode, mode, hook.SECRET, mode)
+                     + soak_forwards.configuration(mode, self.application_port) for mode in MODES)
+        self.write_conf("spool = %s/spool" % folder.name, *endpoints,
+                        "[sink http]\ntype = http\nurl = %s\nsecret = whsec_%s\ntimeout = 2s" % (receiver.url, KEY))
+        self.hookonce("config")
 
     def application(self, *args):
         return subprocess.Popen([sys.executable, "-B", soak_application.__file__, self.db.url, str(self.application_port), *args],

@@ -5,13 +5,13 @@ import hmac
 import json
 import os
 import subprocess
-import tempfile
 import time
 
 import hook
 
 SECRET = "whsec_made+up/0123456789"
 ACME = "provider = hmac\nsender = acme\nheader = X-Proof\nid = body:id\ntype = body:type\nretry_changes = meta.attempt\n"
+ENDPOINT = "[endpoint e]\npath = %s\nsecret = %s" % (hook.PATH, SECRET)
 
 
 def mac(data):
@@ -25,17 +25,10 @@ def order(note, attempt=None, **more):
 class Endpoint(hook.Case):
     def setUp(self):
         super().setUp()
-        directory = tempfile.TemporaryDirectory()
-        self.addCleanup(directory.cleanup)
-        self.env["HOOKONCE_CONF"] = os.path.join(directory.name, "conf")
-        self.configure(ACME)
+        self.write_conf(ENDPOINT, ACME, database="env:DATABASE_URL")
         self.db.sql("CREATE TABLE seen (event jsonb, receipt jsonb); GRANT ALL ON seen TO PUBLIC;"
                     "CREATE FUNCTION see(e jsonb, r jsonb) RETURNS void LANGUAGE sql AS 'INSERT INTO seen VALUES (e, r)';"
                     "INSERT INTO webhook_handlers VALUES ('acme', '*', 'see(jsonb, jsonb)')")
-
-    def configure(self, keys, secret=SECRET):
-        with open(os.open(self.env["HOOKONCE_CONF"], os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as f:
-            f.write("database = env:DATABASE_URL\n[endpoint e]\npath = %s\nsecret = %s\n%s" % (hook.PATH, secret, keys))
 
     def post(self, event, headers=None, query="", responder=None, env=None):
         body = json.dumps(event).encode()
@@ -95,7 +88,7 @@ class Variants(Endpoint):
         """Each sample of trigger --id has a new date."""
         real, test = self.post, self.post_as_test
         for form, wrap in ("", lambda event: event), ("each = body\n", lambda event: [event, order("other", id="o2")]):
-            self.configure(ACME + form)
+            self.write_conf(ENDPOINT, ACME + form)
             for n, (first, second, kind, kept) in enumerate([(test, test, "order", 0), (test, test, "refund", 1), (test, real, "order", 1), (real, test, "order", 1)]):
                 name = "e%d_%d" % (len(form), n)
                 first(wrap(order("a", id=name)))
@@ -104,7 +97,7 @@ class Variants(Endpoint):
                                   self.db.count("webhook_inbox", "event_id = '%s' AND deliveries = 2" % name)), (kept, 1), name)
 
     def test_quotas(self):
-        self.configure(ACME + "each = body\n")
+        self.write_conf(ENDPOINT, ACME + "each = body\n")
         self.post([order("a", n) for n in range(1, 30)])
         self.assertEqual((self.variants(), self.reviews()), (["retry kept"] * 3 + ["retry dropped"], 0))
         self.post([order(n) for n in range(20)])
@@ -123,7 +116,7 @@ class Variants(Endpoint):
         self.assertEqual(self.reviews(), 2)
 
     def test_unique_id_and_filters(self):
-        self.configure("provider = stripe\nlivemode = on\n", hook.SECRET)
+        self.write_conf(ENDPOINT.replace(SECRET, hook.SECRET), "provider = stripe\nlivemode = on\n")
         self.cgi(hook.event("evt_1", "a", {}))
         self.cgi(hook.event("evt_1", "a", {"rendered": "again"}))
         self.assertEqual(self.reviews(), 0)
@@ -144,14 +137,14 @@ class Variants(Endpoint):
                 ("mux\nid = body:note", order("a", id="o3"), {"id": "o2"}, "conflict pending"),
                 ("stripe\nunique_id = off", order("a"), {"note": "b"}, "conflict pending")):
             self.db.empty("webhook_variants")
-            self.configure("provider = %s\n" % keys)
+            self.write_conf(ENDPOINT, "provider = %s\n" % keys)
             self.post_signed(event)
             self.post_signed({**event, **change})
             self.assertEqual(self.variants(), [kind], keys)
 
     def test_signed_again(self):
         for keys in ("", "retry_changes = other\n"):
-            self.configure("provider = mailgun\n" + keys)
+            self.write_conf(ENDPOINT, "provider = mailgun\n" + keys)
             for n in range(2):
                 now, token = str(int(time.time()) + n), os.urandom(8).hex()
                 self.post({"signature": {"timestamp": now, "token": token, "signature": mac((now + token).encode())},
@@ -231,23 +224,23 @@ class Context(Endpoint):
         self.assertEqual((len(headers), len(query), "long" in query), (4, 64, False))
 
     def test_selection(self):
-        self.configure(ACME + "context = off header:X-Tenant header:Content-Type query:key\n")
+        self.write_conf(ENDPOINT, ACME + "context = off header:X-Tenant header:Content-Type query:key\n")
         self.assertEqual(self.context({"X-Acme-Shop": "n", "X-Tenant": "t"}, "a=1&key=k"), ({"x-tenant": "t", "content-type": "application/json"}, {"key": "k"}))
-        self.configure(ACME + "context = off\n")
+        self.write_conf(ENDPOINT, ACME + "context = off\n")
         self.assertEqual(self.context({"X-Acme-Shop": "n"}, "a=1"), ({}, {}))
         self.assertEqual(self.db.count("webhook_inbox", "request IS NULL"), 1)
-        self.configure(ACME + "context = X-Tenant\n")
+        self.write_conf(ENDPOINT, ACME + "context = X-Tenant\n")
         self.assertIn("header:NAME", self.cli("config", fails=True))
 
     def test_no_secrets(self):
-        self.configure(ACME + "verify_token = open-sesame\ncontext = header:X-* header:Authorization header:Cookie header:X-Proof\n")
+        self.write_conf(ENDPOINT, ACME + "verify_token = open-sesame\ncontext = header:X-* header:Authorization header:Cookie header:X-Proof\n")
         headers = {name: "s" for name in ("Authorization", "Cookie", "X-Acme-Signature-2", "X-Api-Key", "X-Acme-Auth", "X-Acme-Author", "X-Proof-2")}
         headers.update({"X-Echo": "is " + SECRET, "X-Original-Uri": "/?s=made%2Bup%2f0123456789"})
         self.assertEqual(self.context(headers, "accessKey=1&access_token=1&code=1&zip_code=1&v=open-sesame&s=%s&%s" % (SECRET, SECRET)),
                          ({"x-acme-author": "s"}, {"zip_code": "1"}))
 
     def test_worker_and_trial(self):
-        self.configure(ACME + "mode = async\n")
+        self.write_conf(ENDPOINT, ACME + "mode = async\n")
         self.post(order("a"), query="shop=north")
         self.cli("worker", "--drain")
         self.assertEqual(self.db.one("SELECT receipt #>> '{query,shop}' FROM seen"), "north")

@@ -37,10 +37,8 @@ class Tenants(Forward):
         os.mkdir(self.files)
         for tenant in "ab":
             self.put(tenant)
-        self.configure(SECTION)
-
-    def configure(self, text):
-        super().configure(text.replace("DIR", self.files))
+        self.section = SECTION.replace("DIR", self.files)
+        self.configure(self.section)
 
     def put(self, name, content=None, mode=0o600):
         content = secret(name) + "\n" if content is None else content
@@ -74,21 +72,22 @@ class Tenants(Forward):
 
 class Files(Tenants):
     def test_add_rotate_and_remove_without_a_reload(self):
-        r = self.responder()
-
-        def send(n, key):
-            return r.request(*request("Acct_1-x", event("evt_%d" % n), key)).status
-        self.assertEqual(send(1, "whsec_old"), 404)
+        self.via, path = self.responder(), "/webhooks/Acct_1-x"
+        self.deliver(event("evt_1"), None, 404, secret="whsec_old", path=path)
         self.put("Acct_1-x", "whsec_old")
-        self.assertEqual([send(1, "whsec_old"), send(2, "whsec_new"), send(2, secret("a"))], [200, 400, 400])
+        self.deliver(event("evt_1"), None, 200, secret="whsec_old", path=path)
+        self.deliver(event("evt_2"), None, 400, secret="whsec_new", path=path)
+        self.deliver(event("evt_2"), None, 400, secret=secret("a"), path=path)
         self.put("Acct_1-x", "whsec_new\r\n\r\nwhsec_old\r\n".encode("utf-16"))
-        self.assertEqual([send(2, "whsec_new"), send(3, "whsec_old")], [200, 200])
+        self.deliver(event("evt_2"), None, 200, secret="whsec_new", path=path)
+        self.deliver(event("evt_3"), None, 200, secret="whsec_old", path=path)
         self.put("Acct_1-x", "\ufeffwhsec_new\n")
-        self.assertEqual([send(4, "whsec_new"), send(5, "whsec_old")], [200, 400])
+        self.deliver(event("evt_4"), None, 200, secret="whsec_new", path=path)
+        self.deliver(event("evt_5"), None, 400, secret="whsec_old", path=path)
         os.remove(os.path.join(self.files, "Acct_1-x"))
-        self.assertEqual(send(5, "whsec_new"), 404)
+        self.deliver(event("evt_5"), None, 404, secret="whsec_new", path=path)
         self.assertEqual(self.stored(), [("shops/Acct_1-x", "evt_%d" % n) for n in range(1, 5)])
-        self.assertNotIn("reloaded", r.log)
+        self.assertNotIn("reloaded", self.via.log)
 
     def test_invalid_and_unknown_names_get_404_without_a_database(self):
         names = [".hidden", "a.old", "a~", "-a", "healthz", "x" * 65, "a b", "%61", "ä", "{tenant}", "../outside"]
@@ -96,8 +95,7 @@ class Files(Tenants):
             self.put(name, secret("a"))
         os.link(os.path.join(self.files, "a"), os.path.join(self.files, "A"))  # as a file system that ignores case
         self.put("x" * 64, secret("a"))
-        with open(self.conf, "w") as f:
-            f.write("database = host=%s\n%s" % (hook.NOWHERE, SECTION.replace("DIR", self.files)))
+        self.write_conf(self.section, database="host=" + hook.NOWHERE)
         r = self.responder()
         for name in names + ["A", "B", "nobody", "", ".", "..", "a/..", "./a", "a/b", "/a", "a\n", "..\\outside", "x" * 5000]:
             with self.subTest(name):
@@ -146,7 +144,7 @@ class Files(Tenants):
         self.assertIn("tenant directory", self.findings()["secret_file", "shops"])
 
     def test_other_endpoints_and_healthz_keep_their_paths(self):
-        self.configure("healthz = on\n" + SECTION + OWN + OWN.replace("own", "short").replace("/webhooks/stripe", "/short"))
+        self.configure("healthz = on\n" + self.section + OWN + OWN.replace("own", "short").replace("/webhooks/stripe", "/short"))
         self.put("stripe")
         self.assertAnswer(self.post("stripe", event("evt_1")), 400)
         self.assertAnswer(self.post("stripe", event("evt_1"), hook.SECRET), 200)
@@ -169,7 +167,7 @@ class Isolation(Tenants):
         self.bind()
         for mode in "sync", "auto", "async":
             with self.subTest(mode):
-                self.configure(SECTION + "mode = %s\n" % mode)
+                self.configure(self.section + "mode = %s\n" % mode)
                 self.db.empty("tenant_payments", "outbox", "webhook_inbox")
                 self.take("a", hook.paid("evt_1", amount_paid=1))
                 self.take("b", hook.paid("evt_1", amount_paid=2))
@@ -179,7 +177,7 @@ class Isolation(Tenants):
                 self.assertEqual(self.db.counts("outbox", "webhook_variants", "webhook_reviews"), [2, 0, 0])
 
     def test_the_ledger_is_out_of_reach_also_for_workers_and_replays(self):
-        self.configure(SECTION + OWN)
+        self.configure(self.section + OWN)
         self.take("a", hook.event("evt_1", "invoice.voided", {"id": "in_1"}), "ignored")
         self.cli("retry", "--ignored", "--endpoint", "shops", "--yes")
         self.cli("worker", "--drain")
@@ -212,7 +210,7 @@ class Isolation(Tenants):
         self.assertEqual(db.sql("SELECT handler FROM webhook_handlers ORDER BY event_type"), [('"public"."f"(jsonb)',), ('"public"."g"(jsonb,jsonb)',)])
 
     def test_batches_keep_each_event_with_its_tenant(self):
-        self.configure(SECTION + "forward = app\n" + self.sink("app"))
+        self.configure(self.section + "forward = app\n" + self.sink("app"))
         r = self.responder()
         sent = [("ab"[n % 2], "evt_%d" % (n // 2 if n < 30 else n)) for n in range(60)]
         for word in "accepted", "duplicate":
@@ -224,7 +222,7 @@ class Isolation(Tenants):
 
     def test_a_variant_is_applied_for_its_tenant(self):
         self.bind()
-        self.configure(SECTION + "forward = app\n" + self.sink("app"))
+        self.configure(self.section + "forward = app\n" + self.sink("app"))
         self.take("a", hook.paid("evt_1"))
         self.take("a", hook.paid("evt_1", "in_2"), "duplicate")
         self.cli("variants", "apply", self.db.one("SELECT id FROM webhook_variants"), "--yes")
@@ -232,20 +230,19 @@ class Isolation(Tenants):
         self.assertEqual(self.db.count("outbox", "sink = 'app' AND source_endpoint = 'shops/a'"), 2)
 
     def test_a_tenant_cannot_use_up_a_single_use_signature(self):
-        self.configure(SECTION.replace("stripe", "mailgun"))
+        self.configure(self.section.replace("stripe", "mailgun"))
         now = str(int(time.time()))
-
-        def send(tenant, id):
+        statuses = []
+        for tenant, id in ("a", "1"), ("b", "2"), ("b", "3"):
             signature = {"timestamp": now, "token": "t" * 50, "signature": mac(secret(tenant), (now + "t" * 50).encode()).hex()}
             body = json.dumps({"signature": signature, "event-data": {"id": id, "event": "delivered", "timestamp": 1}}).encode()
-            return hook.cgi(self.env, hook.variables(body, path="/webhooks/" + tenant), body).status
-        self.assertEqual([send("a", "1"), send("b", "2"), send("b", "3") // 100], [200, 200, 4])
+            statuses.append(hook.cgi(self.env, hook.variables(body, path="/webhooks/" + tenant), body).status)
+        self.assertEqual([*statuses[:2], statuses[2] // 100], [200, 200, 4])
 
     def test_the_spool_keeps_the_tenant_even_after_its_removal(self):
         self.bind()
-        rest = "spool = %s/spool\n%smode = auto\n" % (self.dir, SECTION)
-        with open(self.conf, "w") as f:
-            f.write("database = host=%s\n%s" % (hook.NOWHERE, rest.replace("DIR", self.files)))
+        rest = "spool = %s/spool\n%smode = auto\n" % (self.dir, self.section)
+        self.write_conf(rest, database="host=" + hook.NOWHERE)
         for tenant in "ab":
             self.take(tenant, hook.paid("evt_1"), "spooled")
         os.remove(os.path.join(self.files, "b"))
@@ -256,7 +253,7 @@ class Isolation(Tenants):
 
 class Forwards(Tenants):
     def forward(self, *keys):
-        self.configure(SECTION + "forward = app\n" + self.sink("app", *keys).replace("/app", "/app/{tenant}"))
+        self.configure(self.section + "forward = app\n" + self.sink("app", *keys).replace("/app", "/app/{tenant}"))
 
     def sent(self):
         return sorted((r.headers["Hookonce-Tenant"], r.headers["Hookonce-Event-Id"]) for r in self.dispatch())
@@ -276,7 +273,7 @@ class Forwards(Tenants):
             self.assertEqual(signature, hook.sign(r.body, secret(r.path[-1]), signature[2:].partition(",")[0]))
 
     def test_a_command_learns_the_tenant_and_a_removed_one_blocks_nobody(self):
-        self.configure(SECTION + "forward = app\n[sink app]\ntype = exec\norder = all\ncommand = echo $HOOKONCE_TENANT >> %s/out\n" % self.dir)
+        self.configure(self.section + "forward = app\n[sink app]\ntype = exec\norder = all\ncommand = echo $HOOKONCE_TENANT >> %s/out\n" % self.dir)
         for tenant in "ab":
             self.take(tenant, event("evt_1"))
         os.remove(os.path.join(self.files, "a"))
@@ -333,26 +330,26 @@ class Providers(Tenants):
         return hook.cgi(self.env, {**hook.variables(body, path=path), **variables}, body)
 
     def test_a_signed_url(self):
-        self.configure(SECTION.replace("stripe", "twilio") + "url = https://hooks.example/webhooks/{tenant}\n")
+        self.configure(self.section.replace("stripe", "twilio") + "url = https://hooks.example/webhooks/{tenant}\n")
         for signed_for, status in ("a", 200), ("b", 400):
             signature = b64(mac(secret("a"), b"https://hooks.example/webhooks/%sMessageSidSM1" % signed_for.encode(), "sha1"))
             self.assertAnswer(self.raw("/webhooks/a", b"MessageSid=SM1", CONTENT_TYPE=FORM, HTTP_X_TWILIO_SIGNATURE=signature), status)
 
     def test_a_list(self):
-        self.configure(SECTION.replace("stripe", "gocardless"))
+        self.configure(self.section.replace("stripe", "gocardless"))
         body = json.dumps({"events": [{"id": id, "resource_type": "payments", "action": "paid"} for id in "12"]}).encode()
         for tenant in "ab":
             self.assertAnswer(self.raw("/webhooks/" + tenant, body, HTTP_WEBHOOK_SIGNATURE=mac(secret(tenant), body).hex()), 200)
         self.assertEqual([row[0] for row in self.stored()], ["shops/a"] * 2 + ["shops/b"] * 2)
 
     def test_a_secret_in_the_path(self):
-        self.configure(SECTION.replace("stripe", "hmac").replace("s/{tenant}", "s/{tenant}/{secret}") + "id = body:id\ntype = body:type\n")
+        self.configure(self.section.replace("stripe", "hmac").replace("hooks/{tenant}", "hooks/{tenant}/{secret}") + "id = body:id\ntype = body:type\n")
         self.assertAnswer(self.raw("/webhooks/a/" + secret("a"), event("evt_1")), 200)
         self.assertEqual(self.raw("/webhooks/b/" + secret("a"), event("evt_1")).status // 100, 4)
         self.assertEqual(self.stored(), [("shops/a", "evt_1")])
 
     def test_a_challenge_with_the_tenants_token(self):
-        self.configure(SECTION.replace("stripe", "whatsapp") + "verify_token = file:DIR/{tenant}.token\n")
+        self.configure(self.section.replace("stripe", "whatsapp") + "verify_token = file:%s/{tenant}.token\n" % self.files)
         self.put("a.token", "word\n")
         answers = [self.raw("/webhooks/" + tenant, b"", REQUEST_METHOD="GET", QUERY_STRING="hub.mode=subscribe&hub.challenge=47&hub.verify_token=" + token)
                    for tenant, token in (("a", "word"), ("a", "other"), ("b", "word"))]
@@ -361,7 +358,7 @@ class Providers(Tenants):
     def test_an_api_key_for_each_tenant(self):
         api = mollie.Api()
         self.addCleanup(api.close)
-        self.configure(SECTION.replace("stripe", "mollie-classic") + "api_key = file:DIR/{tenant}.key\napi = %s\n" % api.url)
+        self.configure(self.section.replace("stripe", "mollie-classic") + "api_key = file:%s/{tenant}.key\napi = %s\n" % (self.files, api.url))
         self.put("a.key", mollie.KEY + "\n")
         api.objects["tr_1"] = {"resource": "payment", "status": "paid"}
         for tenant, status in ("a", 200), ("b", 500):
@@ -374,7 +371,7 @@ class Providers(Tenants):
         def sdk(call, **arguments):
             script = "const a = JSON.parse(process.argv[1]), w = require('stripe').webhooks; console.log(%s)" % call
             return subprocess.run(["node", "-e", script, json.dumps(arguments)], cwd=npm.install("stripe@23.4.0"), capture_output=True, text=True)
-        self.configure(SECTION + "forward = %s\n" % self.app.url)
+        self.configure(self.section + "forward = %s\n" % self.app.url)
         body = event("evt_1", object="event", name="Zoë")
         header = sdk("w.generateTestHeaderString(a)", payload=body.decode(), secret=secret("a")).stdout.strip()
         self.assertEqual([self.raw("/webhooks/" + tenant, body, HTTP_STRIPE_SIGNATURE=header).status for tenant in "ab"], [200, 400])
@@ -410,12 +407,11 @@ class Commands(Tenants):
         self.assertEqual([row[0] for row in self.payments()], ["b"])
 
     def test_erase_selects_a_sections_tenants(self):
-        spool = "spool = %s/spool\n%smode = auto\n" % (self.dir, SECTION)
+        spool = "spool = %s/spool\n%smode = auto\n" % (self.dir, self.section)
         self.configure(spool)
         for tenant in "ab":
             self.take(tenant, hook.paid("evt_1", customer="cus_gone"))
-        with open(self.conf, "w") as f:
-            f.write("database = host=%s\n%s" % (hook.NOWHERE, spool.replace("DIR", self.files)))
+        self.write_conf(spool, database="host=" + hook.NOWHERE)
         self.take("b", hook.paid("evt_2", customer="cus_gone"), "spooled")
         self.configure(spool)
         name, = os.listdir(self.dir + "/spool/new")
@@ -438,7 +434,7 @@ class Commands(Tenants):
         data = {"/v1/events": [listed], "/v2/core/event_destinations": hooks}
         api = Receiver(lambda call: (200, {}, json.dumps({"data": data.get(call.path.partition("?")[0], []), "has_more": False}).encode()))
         self.addCleanup(api.close)
-        self.configure(SECTION + "api_key = file:DIR/{tenant}.key\napi = %s\n" % api.url)
+        self.configure(self.section + "api_key = file:%s/{tenant}.key\napi = %s\n" % (self.files, api.url))
         self.put("a.key", "rk_of_a")
         self.bind()
         self.take("b", hook.paid("evt_1", amount_paid=1))
@@ -461,7 +457,7 @@ class Commands(Tenants):
     @hook.slow
     def test_a_failed_delivery_is_resolved_only_by_its_own_tenant(self):
         self.bind()
-        self.configure(SECTION + "mode = sync\n")
+        self.configure(self.section + "mode = sync\n")
         r = self.responder()
         self.assertAnswer(r.request(*request("a", hook.paid("evt_1", amount_paid="x"))), 500)
         self.assertAnswer(r.request(*request("b", hook.paid("evt_1"))), 200)

@@ -84,14 +84,12 @@ class Queue(Forward):
     def url(self, kind):
         return self.db.url.replace("user=postgres", "user=" + self.roles[kind])
 
-    def configure(self, text):
-        super().configure(text)
-        conf = pathlib.Path(self.conf)
-        conf.write_text(conf.read_text().replace(self.db.url, self.url("responder") + "\ndrain = off"))
+    def forward(self, *sink_keys):
+        super().forward(*sink_keys, top="drain = off", database=self.url("responder"))
 
     def forward_tenants(self, *keys):
-        self.configure("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\nforward = app\n"
-                       "[sink app]\nurl = %s/{tenant}\n%s\n" % (self.dir, self.app.url, "\n".join(keys)))
+        self.write_conf("drain = off", "[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\nforward = app\n"
+                        "[sink app]\nurl = %s/{tenant}\n%s\n" % (self.dir, self.app.url, "\n".join(keys)), database=self.url("responder"))
 
     def arrive(self, *names, tenant=None):
         """An event such as b2 is about the object b, and happened at the time 2."""
@@ -257,7 +255,7 @@ class Queue(Forward):
 
     def test_messages(self):
         """One is withheld by a changed filter, one has reached one of its two sinks, and one is not routed yet."""
-        self.configure(STRIPE + self.sink("crm", SIGNED) + self.sink("mail", SIGNED))
+        self.write_conf("drain = off", STRIPE + self.sink("crm", SIGNED) + self.sink("mail", SIGNED), database=self.url("responder"))
         both = pathlib.Path(self.conf).read_text()
         self.app.answer = lambda request: 500 if request.path == "/crm" else 200
         self.write_messages("w1", "w2", "r1")
@@ -329,7 +327,7 @@ class Queue(Forward):
 
     def test_its_commands_harm_nothing(self):
         """Not even as the owner, and when every event is old enough to be purged."""
-        self.configure(STRIPE + "forward = app\n" + self.sink("app", ORDER) + self.sink("crm", SIGNED, "idempotency_window = off"))
+        self.write_conf("drain = off", STRIPE + "forward = app\n" + self.sink("app", ORDER) + self.sink("crm", SIGNED, "idempotency_window = off"), database=self.url("responder"))
         self.responses = {"d1": 422, "r1": 500, "m1": 500}
         self.arrive("d1")
         self.old("dispatch", "--drain", "--max-attempts", "1")

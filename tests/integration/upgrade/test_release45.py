@@ -156,10 +156,6 @@ class ReceiptStates(releases.SideBySide):
         run = self.call(*args)
         self.assertEqual(run.returncode, 0, run)
 
-    def deliver(self, body, word, endpoint="billing"):
-        response = hook.cgi({**self.env, "DATABASE_URL": self.url}, hook.signed(body, path="/" + endpoint), body, program=self.programs.responder)
-        self.assertAnswer(response, 200, word)
-
     def states(self):
         return self.db.sql("SELECT event_id, is_parked, park_reason IS NOT NULL, purged_digest IS NOT NULL FROM webhook_inbox"
                            " WHERE starts_with(event_id, 'state_') ORDER BY 1")
@@ -167,12 +163,12 @@ class ReceiptStates(releases.SideBySide):
     def test_before_and_after_migrate(self):
         for phase in "a", "b":
             for name in "parked", "skipped", "retried", "again":
-                self.deliver(hook.paid("state_%s_%s" % (phase, name), amount_paid=0.5), "parked")
+                self.deliver(hook.paid("state_%s_%s" % (phase, name), amount_paid=0.5), "parked", path="/billing", program=self.programs.responder, DATABASE_URL=self.url)
             self.old("retry", "state_%s_again" % phase, "--yes")
             self.old("worker", "--drain")
             self.old("skip", "state_%s_skipped" % phase, "--note", "x", "--yes")
             self.old("retry", "state_%s_retried" % phase, "--yes")
-            self.deliver(hook.paid("state_%s_erased" % phase, "in_erased_" + phase), "processed")
+            self.deliver(hook.paid("state_%s_erased" % phase, "in_erased_" + phase), "processed", path="/billing", program=self.programs.responder, DATABASE_URL=self.url)
             self.old("erase", "in_erased_" + phase, "--yes")
             self.migrate()
             self.assertEqual([row for row in self.states() if row[0].startswith("state_" + phase)], [

@@ -97,6 +97,7 @@ def from_release(test):
 
 class Example(hook.Case):
     """Installs an example, and sends to the endpoints billing (stripe) and shop (shopify)."""
+    outcome = "processed"
     example = None
     needs = ()  # other examples, which come before it
 
@@ -110,14 +111,8 @@ class Example(hook.Case):
             self.db.sql(text)
             for grant in re.findall("(GRANT [^;]* TO) hookonce(?:_web)?;", text):  # RELEASE named the role hookonce_web
                 self.db.sql("%s %s" % (grant, role))
-        conf = tempfile.NamedTemporaryFile("w", suffix=".conf")
-        self.addCleanup(conf.close)
-        conf.write("database = %s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n"
-                   "[endpoint shop]\npath = %s\nprovider = shopify\nsecret = %s\n"
-                   % (env["DATABASE_URL"], hook.PATH, hook.SECRET, SHOP, hook.SECRET))
-        conf.flush()
-        self.env = hook.environment(HOOKONCE_CONF=conf.name)
-        self.server = self.responder(4)
+        self.write_conf(hook.ENDPOINT, "[endpoint shop]\npath = %s\nprovider = shopify\nsecret = %s" % (SHOP, hook.SECRET), database=env["DATABASE_URL"])
+        self.via = self.responder(4)
 
     def source(self, name):
         if hasattr(getattr(self, self._testMethodName), "from_release"):
@@ -150,13 +145,9 @@ class Example(hook.Case):
         self.db.sql("DROP TABLE %s CASCADE; CREATE TABLE %s (id text PRIMARY KEY, status text, total int, currency text)" % (table, table))
         self.assertRegex(self.load().stderr, "ERROR: .*column .* does not exist")
 
-    def send(self, body, word="processed", status=200):
-        a = self.server.request(hook.signed(body), body)
-        self.assertAnswer(a, status, word)
-
     def send_shop(self, event_id, topic, body, word="processed"):
         mac = base64.b64encode(hmac.new(hook.SECRET.encode(), body, hashlib.sha256).digest()).decode()
-        a = self.server.request(hook.variables(body, path=SHOP, headers={
+        a = self.via.request(hook.variables(body, path=SHOP, headers={
             "X-Shopify-Hmac-SHA256": mac, "X-Shopify-Event-Id": event_id, "X-Shopify-Topic": topic}), body)
         self.assertAnswer(a, 200, word)
 
@@ -167,7 +158,7 @@ class Example(hook.Case):
 
         def play(n):
             for event in orders[n]:
-                (send or self.send)(*[own(part, n) for part in (event if isinstance(event, tuple) else (event,))])
+                (send or self.deliver)(*[own(part, n) for part in (event if isinstance(event, tuple) else (event,))])
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(play, range(len(orders))))
         return set(self.db.sql(";".join(own(state, n) for n in range(len(orders)))))
@@ -201,9 +192,9 @@ class Orders(Example):
 
     def test_paid_once(self):
         """Paid by its session, once, under whatever event, and with one message."""
-        self.send(session("evt_1"))
-        self.send(session("evt_1"), "duplicate")
-        self.send(session("evt_2", kind="async_payment_succeeded"))
+        self.deliver(session("evt_1"))
+        self.deliver(session("evt_1"), "duplicate")
+        self.deliver(session("evt_2", kind="async_payment_succeeded"))
         self.assertEqual(self.db.count("orders", "paid_by LIKE 'cs_live_%' AND paid_at = to_timestamp("
                                        "(SELECT (payload ->> 'created')::bigint FROM webhook_inbox LIMIT 1))"), 1)
         self.assertEqual(self.db.sql("SELECT idempotency_key, payload ->> 'order_id' FROM outbox"),
@@ -211,25 +202,25 @@ class Orders(Example):
 
     def test_paid_later(self):
         """Completed and unpaid is not paid; the bank's word comes days later."""
-        self.send(session("evt_1", payment_status="unpaid"))
+        self.deliver(session("evt_1", payment_status="unpaid"))
         self.assertEqual(self.db.count("orders", "paid_by IS NULL"), 1)
-        self.send(session("evt_2", kind="async_payment_succeeded"))
+        self.deliver(session("evt_2", kind="async_payment_succeeded"))
         self.assertEqual(self.db.count("orders", "paid_by IS NULL"), 0)
 
     def test_for_a_person(self):
         """Another amount, currency or session, or none of our orders: parked with the reason."""
-        self.send(session("evt_0"))
+        self.deliver(session("evt_0"))
         for n, (changes, why) in enumerate((({"amount_total": 1999}, "has a different amount"), ({"currency": "jpy"}, "has a different amount"),
                                             ({"amount_total": None}, "has a different amount"), ({"id": "cs_2"}, "another session"),
                                             ({"order": None}, "names no order"))):
             with self.subTest(changes):
-                self.send(session("evt_1%d" % n, **changes), "parked")
+                self.deliver(session("evt_1%d" % n, **changes), "parked")
                 self.assertIn(why, self.db.one("SELECT last_error FROM webhook_inbox WHERE event_id = 'evt_1%d'" % n))
         self.assertEqual(self.db.count("outbox"), 1)
 
     def test_card_saved(self):
         """A session that only saves a card pays nothing, and is for nobody."""
-        self.send(session("evt_1", mode="setup", order=None, payment_status="no_payment_required", amount_total=None, currency=None))
+        self.deliver(session("evt_1", mode="setup", order=None, payment_status="no_payment_required", amount_total=None, currency=None))
         self.assertEqual((self.db.count("webhook_reviews"), self.db.count("orders", "paid_by IS NOT NULL")), (0, 0))
 
     def test_missing(self):
@@ -237,13 +228,13 @@ class Orders(Example):
         for n, name in enumerate(("payment_status", "amount_total", "currency", "client_reference_id", "id")):
             for m, value in enumerate((None, MISSING)):
                 with self.subTest(name, value=value):
-                    self.send(session("evt_%d%d" % (n, m), **{name: value}), "parked")
+                    self.deliver(session("evt_%d%d" % (n, m), **{name: value}), "parked")
         self.assertEqual(self.db.count("orders", "paid_by IS NOT NULL") + self.db.count("outbox"), 0)
 
     def test_nothing_to_pay(self):
         """An order of nothing is paid by a session that asks for nothing."""
         self.db.sql("UPDATE orders SET total = 0")
-        self.send(session("evt_1", amount_total=0, payment_status="no_payment_required"))
+        self.deliver(session("evt_1", amount_total=0, payment_status="no_payment_required"))
         self.assertEqual(self.db.count("orders", "paid_by IS NOT NULL"), 1)
 
     def test_every_order(self):
@@ -262,25 +253,25 @@ class Orders(Example):
     def test_not_there_yet(self):
         """An order that is not committed yet: asked again."""
         now = int(time.time())
-        self.send(session("evt_1", order="order-4712", created=now), "handler_failed", 500)
+        self.deliver(session("evt_1", order="order-4712", created=now), "handler_failed", 500)
         self.db.sql("INSERT INTO orders (id, total, currency) VALUES ('order-4712', 2000, 'usd')")
-        self.send(session("evt_1", order="order-4712", created=now))
+        self.deliver(session("evt_1", order="order-4712", created=now))
 
     def test_unknown_order(self):
         """Another shop's order is parked once its event is old."""
-        self.send(session("evt_1", order="other", created=int(time.time()) - 7200), "parked")
+        self.deliver(session("evt_1", order="other", created=int(time.time()) - 7200), "parked")
 
     def test_adjustments(self):
         """Discounts, shipping, tax (added, included, both) and conversion pay the order; another price does not."""
         for n, changes in enumerate(({**adjusted(100, 900), "amount_subtotal": 1000}, adjusted(1400, 500), adjusted(2400, tax=380),
                                      {**adjusted(1500, 500), "currency": "eur"}, {**CONVERTED, "currency_conversion": None})):
-            self.send(session("evt_x%d" % n, **changes), "parked")
+            self.deliver(session("evt_x%d" % n, **changes), "parked")
         for n, changes in enumerate((adjusted(1500, 500), adjusted(2380, 0, None, 380), adjusted(1500, 500, tax=240), adjusted(2090, 500, 490, 340),
                                      {**adjusted(0, 2000), "payment_status": "no_payment_required", "payment_intent": None},
                                      {**adjusted(1700, 300, 500), "amount_subtotal": 1500}, {"amount_total": 2000, "total_details": None}, CONVERTED)):
             with self.subTest(changes):
                 self.db.sql("INSERT INTO orders VALUES ('o%d', 2000, 'usd')" % n)
-                self.send(session("evt_%d" % n, order="o%d" % n, **changes))
+                self.deliver(session("evt_%d" % n, order="o%d" % n, **changes))
                 paid = str(changes["amount_total"])
                 self.assertEqual(self.db.sql("SELECT amount_paid, payload ->> 'amount_paid', payload ->> 'total' FROM orders AS o"
                                              " JOIN outbox ON aggregate_id = o.id WHERE o.id = 'o%d'" % n), [(paid, paid, "2000")])
@@ -292,12 +283,9 @@ class Orders(Example):
         """Of two sessions for one order at the same moment one pays it, and one is for a person."""
         self.db.sql("INSERT INTO orders (id, total, currency) SELECT 'order-' || n, 2000, 'usd' FROM generate_series(0, 9) AS n")
         for order in range(10):
+            bodies = [session("evt_%d_%d" % (order, n), order="order-%d" % order, id="cs_%d" % n) for n in range(4)]
             words = []
-
-            def send(n):
-                body = session("evt_%d_%d" % (order, n), order="order-%d" % order, id="cs_%d" % n)
-                words.append(self.server.request(hook.signed(body), body).word)
-            self.at_once(*[(send, n) for n in range(4)])
+            self.at_once(*[(lambda body: words.append(self.via.deliver(body).word), body) for body in bodies])
             self.assertEqual(sorted(words), ["parked"] * 3 + ["processed"])
         self.assertEqual(self.db.one("SELECT count(*) || ' ' || count(DISTINCT aggregate_id) FROM outbox"), "10 10")
 
@@ -316,13 +304,13 @@ class Subscriptions(Example):
         events = [numbered(report("r91-%s.json" % name)) for name in ("created", "updated")]
         self.assertEqual(self.end_states(events, "SELECT status FROM subscriptions WHERE id LIKE '%%%s%%'" % NUMBER), {("active",)})
         for n in range(10, 30):
-            self.at_once(*[(self.send, own(event, n)) for event in events])
+            self.at_once(*[(self.deliver, own(event, n)) for event in events])
         self.assertEqual(self.db.sql("SELECT status, count(*) FROM subscriptions GROUP BY 1"), [("active", "22")])
 
     def test_older_later(self):
         """An older event that arrives later changes nothing."""
-        self.send(report("r92-active.json"))
-        self.send(report("r92-pastdue.json"))
+        self.deliver(report("r92-active.json"))
+        self.deliver(report("r92-pastdue.json"))
         self.assertEqual(self.state(), "active")
         self.assertEqual(self.db.count("webhook_inbox", "outcome = 'processed'"), 2)
 
@@ -351,18 +339,18 @@ class Subscriptions(Example):
 
     def test_missing(self):
         """What can be missing may be; without id, status or time the event is for a person."""
-        self.send(subscription("evt_1", "updated", "active", 100, customer=None, items=None, current_period_end=None))
+        self.deliver(subscription("evt_1", "updated", "active", 100, customer=None, items=None, current_period_end=None))
         self.assertEqual(self.db.sql("SELECT customer_id, period_end, status FROM subscriptions"), [("", "", "active")])
         for n, missing in enumerate(({"id": None}, {"status": MISSING})):
             with self.subTest(missing):
-                self.send(subscription("evt_2%d" % n, "updated", **{"status": "active", "created": 100, **missing}), "parked")
-        self.send(subscription("evt_3", "updated", "active", None), "parked")
+                self.deliver(subscription("evt_2%d" % n, "updated", **{"status": "active", "created": 100, **missing}), "parked")
+        self.deliver(subscription("evt_3", "updated", "active", None), "parked")
 
     def test_paused_collection(self):
         """Collection pauses and resumes while the status stays; of several periods the first to end counts."""
         items = {"data": [{"current_period_end": 900}, {"current_period_end": 300}]}
         for at, pause, kept in (100, {"behavior": "void"}, "void"), (99, None, "void"), (101, None, ""):
-            self.send(subscription("evt_%d" % at, "updated", "active", at, None, pause_collection=pause, items=items))
+            self.deliver(subscription("evt_%d" % at, "updated", "active", at, None, pause_collection=pause, items=items))
             self.assertEqual(self.db.sql("SELECT pause_collection, extract(epoch FROM period_end)::int FROM subscriptions"), [(kept, "300")])
 
     def test_unrelated_table(self):
@@ -372,7 +360,7 @@ class Subscriptions(Example):
         """The end of the period is found where each API version has it."""
         for version in ("2020-08-27", "2023-10-16", "2025-03-31.basil"):
             with self.subTest(version):
-                self.send(hook.fixture(version + "/07-customer.subscription.updated.json"))
+                self.deliver(hook.fixture(version + "/07-customer.subscription.updated.json"))
                 self.assertEqual(self.db.count("subscriptions", "period_end > '2025-01-01' AND customer_id LIKE 'cus_%'"), 1)
                 self.clear()
 
@@ -519,7 +507,7 @@ class Returns(Example):
     def test_samples(self):
         """The handlers take what hookonce trigger prints: one refund, told three times, and a dispute."""
         for kind in ("charge.captured", "charge.refunded", "charge.refund.updated", "refund.created", "charge.dispute.created", "invoice_payment.paid"):
-            self.send(sample("stripe", kind))
+            self.deliver(sample("stripe", kind))
         self.assertEqual(self.db.sql(self.booked.replace("PAYMENT", "pi_sample")), [("-2000", "-2000", "t")])
         self.assertEqual(self.db.sql("SELECT * FROM payment_invoices"), [("pi_sample", "in_sample")])
 
@@ -564,7 +552,7 @@ class Returns(Example):
         """What was reserved and let go never came in: a smaller capture, with a true refund later, and a void."""
         self.come_to([refund("evt_1_" + NUMBER, "re_1" + NUMBER, 800), charge("evt_2_" + NUMBER, 800, "charge.captured", captured=1200),
                       refund("evt_3_" + NUMBER, "re_2" + NUMBER, 300), charge("evt_4_" + NUMBER, 1100, captured=1200)], -300, 0)
-        self.send(charge("evt_v", 2000, captured=0, id="ch_v", payment_intent="pi_v"))
+        self.deliver(charge("evt_v", 2000, captured=0, id="ch_v", payment_intent="pi_v"))
         self.assertEqual(self.db.count("payment_returns", "payment_id = 'pi_v'"), 0)
 
     def refunds_total(self, amount, *events):
@@ -610,7 +598,7 @@ class Returns(Example):
                                     [partial(OLD_API, "captured", 1200, 800), partial(OLD_API, "refunded", 1200, 1100)],
                                     [refund("evt_2", "re_2", 2000, reason="expired_uncaptured_charge")])):
             for event in events:
-                self.send(own(event, n))
+                self.deliver(own(event, n))
         entries = "SELECT string_agg(amount::text, ' ' ORDER BY id) FROM payment_returns GROUP BY payment_id ORDER BY payment_id"
         self.assertEqual(self.db.sql(entries), [("-500 500",), ("-300",), ("-2000",)])
         self.update()
@@ -638,8 +626,8 @@ class Returns(Example):
 
     def test_without_an_invoice(self):
         """A payment of a shop, in yen, without a payment intent: its own minor units, and one message each."""
-        self.send(refund("evt_1", "re_1", 500, currency="jpy", payment_intent=None, charge="ch_1"))
-        self.send(refund("evt_2", "re_1", 500, "refund.updated", currency="jpy", payment_intent=None, charge="ch_1"))
+        self.deliver(refund("evt_1", "re_1", 500, currency="jpy", payment_intent=None, charge="ch_1"))
+        self.deliver(refund("evt_2", "re_1", 500, "refund.updated", currency="jpy", payment_intent=None, charge="ch_1"))
         self.assertEqual(self.db.sql("SELECT payment_id, amount, currency, event_id, extract(epoch FROM created_at)::int FROM payment_returns"),
                          [("ch_1", "-500", "jpy", "evt_1", "1760200000")])
         self.assertEqual(self.db.sql("SELECT event_type, payload FROM outbox"),
@@ -649,7 +637,7 @@ class Returns(Example):
         """Refunds of one payment at the same moment: each is counted, whoever writes first."""
         for n in range(10):
             ids = {"charge": "ch_%d" % n, "payment_intent": "pi_%d" % n}
-            self.at_once(*[(self.send, refund("evt_%d_%d" % (n, i), "re_%d_%d" % (n, i), 100 + i, **ids)) for i in range(4)])
+            self.at_once(*[(self.deliver, refund("evt_%d_%d" % (n, i), "re_%d_%d" % (n, i), 100 + i, **ids)) for i in range(4)])
         self.assertEqual(self.db.sql("SELECT DISTINCT sum(amount) FROM payment_returns GROUP BY payment_id"), [("-406",)])
         self.assertEqual(self.db.one("SELECT min((payload ->> 'total')::int) FROM outbox"), "-406")
 
@@ -657,8 +645,8 @@ class Returns(Example):
         """Without an amount nothing is booked, and a person is asked."""
         for n, (amount, changes) in enumerate(((None, {}), (MISSING, {}), (500, {"currency": None}), (500, {"id": None}))):
             with self.subTest(amount=amount, **changes):
-                self.send(refund("evt_%d" % n, "re_1", amount, **changes), "parked")
-        self.send(charge("evt_9", 500, id="ch_1", payment_intent="pi_1", amount_captured=MISSING, refunds=None))
+                self.deliver(refund("evt_%d" % n, "re_1", amount, **changes), "parked")
+        self.deliver(charge("evt_9", 500, id="ch_1", payment_intent="pi_1", amount_captured=MISSING, refunds=None))
         self.assertEqual(self.db.sql("SELECT payment_id, amount FROM payment_returns"), [("pi_1", "-500")])
 
 
@@ -690,16 +678,16 @@ class OrderReturns(Example):
             events = self.paid("evt_1_", **changes), refund("evt_2_" + NUMBER, "re_" + NUMBER, amount, currency=currency)
             for m, order in enumerate(itertools.permutations(events)):
                 for event in order:
-                    self.send(own(event, 2 * n + m))
+                    self.deliver(own(event, 2 * n + m))
                 self.assertEqual(self.db.sql("SELECT payload ->> 'state', payload ->> 'currency' FROM outbox WHERE aggregate_type = 'Order'"
                                              " ORDER BY id DESC LIMIT 1"), [(state, currency)])
 
     @from_release
     def test_update(self):
         """A paid order keeps its amount, and a parked discount is paid and gets its refund."""
-        self.send(own(self.paid("evt_1_"), 0))
-        self.send(own(self.paid("evt_1_", **adjusted(1500, 500)), 1), "parked")
-        self.send(own(refund("evt_2", "re_1", 1500), 1))
+        self.deliver(own(self.paid("evt_1_"), 0))
+        self.deliver(own(self.paid("evt_1_", **adjusted(1500, 500)), 1), "parked")
+        self.deliver(own(refund("evt_2", "re_1", 1500), 1))
         self.update(new_indexes=4)
         self.assertEqual(self.db.sql("SELECT state, amount_paid FROM order_states ORDER BY id LIMIT 2"), [("paid", "2000"), ("refunded", "1500")])
         self.assertEqual(self.db.count("outbox", "aggregate_type = 'Order'"), 3)
@@ -735,7 +723,7 @@ class OrderReturns(Example):
         for n in range(18):
             events, ids = self.subscribed(("2020-08-27", "2023-10-16", NEW_API)[n % 3])
             events.append(refund("evt_1FxTstr", "re_1FxTst", 500, **ids))
-            self.at_once(*[(self.send, own(numbered(event), n)) for event in events])
+            self.at_once(*[(self.deliver, own(numbered(event), n)) for event in events])
         self.assertEqual(self.db.count("order_states", "state = 'partly refunded'"), 18)
         self.assertEqual(self.db.one("SELECT count(*) || ' ' || count(DISTINCT aggregate_id) FROM outbox WHERE event_type = 'OrderRefunded'"), "18 18")
 
@@ -746,7 +734,7 @@ class OrderReturns(Example):
         renewal["id"] = "evt_renewal"
         renewal["data"]["object"].update(id="in_renewal", billing_reason="subscription_cycle", payment_intent="pi_renewal")
         for event in checkout, first, json.dumps(renewal).encode(), charge("evt_r", 2000, payment_intent="pi_renewal", invoice="in_renewal"):
-            self.send(own(event, 0))
+            self.deliver(own(event, 0))
         self.assertEqual(self.db.sql(own(self.state, 0))[0][:2], ("paid", "0"))
 
     def test_refund_that_fails(self):
@@ -759,7 +747,7 @@ class OrderReturns(Example):
     def test_at_once(self):
         """An order's payment and its refund at the same moment: one message tells of it."""
         for n in range(20):
-            self.at_once((self.send, own(self.paid("evt_1_"), n)), (self.send, own(refund("evt_2_" + NUMBER, "re_" + NUMBER, 500), n)))
+            self.at_once((self.deliver, own(self.paid("evt_1_"), n)), (self.deliver, own(refund("evt_2_" + NUMBER, "re_" + NUMBER, 500), n)))
         self.assertEqual(self.db.sql("SELECT state, count(*) FROM order_states GROUP BY 1 ORDER BY 1"), [("open", "100"), ("partly refunded", "20")])
         self.assertEqual(self.db.one("SELECT count(*) || ' ' || count(DISTINCT aggregate_id) FROM outbox WHERE event_type = 'OrderRefunded'"), "20 20")
 
@@ -788,16 +776,16 @@ class Members(Example):
     @from_release
     def test_update(self):
         """A member stays one without a message; a pause then ends access, and resuming restores it."""
-        self.send(self.change(1, "a", "created", "trialing", 100, None))
+        self.deliver(self.change(1, "a", "created", "trialing", 100, None))
         self.update()
-        self.send(self.change(2, "a", "paused", "paused", 101, None))
-        self.send(self.change(3, "a", "resumed", "active", 102, None))
+        self.deliver(self.change(2, "a", "paused", "paused", 101, None))
+        self.deliver(self.change(3, "a", "resumed", "active", 102, None))
         self.assertEqual(self.db.sql("SELECT event_type FROM outbox ORDER BY id"), [("AccessBegun",), ("AccessEnded",), ("AccessBegun",)])
 
     def test_members_of_before(self):
         """Installed beside subscriptions that are there already: who has paid may come in, and is not told of it anew."""
-        self.send(own(self.change(1, "a", "created", "active", 100, None), 1))
-        self.send(own(self.change(2, "b", "deleted", "canceled", 100, None), 2))
+        self.deliver(own(self.change(1, "a", "created", "active", 100, None), 1))
+        self.deliver(own(self.change(2, "b", "deleted", "canceled", 100, None), 2))
         self.db.sql("DROP TABLE members; DROP FUNCTION member_changed CASCADE; DROP FUNCTION IF EXISTS subscription_in_force; DELETE FROM outbox")
         with open(os.path.join(FOLDER, self.example)) as f:
             self.db.sql(f.read())
@@ -807,9 +795,9 @@ class Members(Example):
     def test_at_once(self):
         """Two subscriptions of one customer at the same moment, one that begins and one that ends."""
         for n in range(20):
-            self.send(own(self.change(1, "a", "created", "active", 100, None), n))
-            self.at_once((self.send, own(self.change(2, "a", "deleted", "canceled", 101, None), n)),
-                         (self.send, own(self.change(3, "b", "created", "active", 101, None), n)))
+            self.deliver(own(self.change(1, "a", "created", "active", 100, None), n))
+            self.at_once((self.deliver, own(self.change(2, "a", "deleted", "canceled", 101, None), n)),
+                         (self.deliver, own(self.change(3, "b", "created", "active", 101, None), n)))
         self.assertEqual(self.db.sql("SELECT access, count(*) FROM members GROUP BY 1"), [("t", "20")])
 
 
@@ -825,7 +813,7 @@ class PayPal(Example):
         with open(self.env["HOOKONCE_CONF"], "a") as f:
             f.write("[endpoint paypal]\npath = /paypal\nprovider = hmac\nsender = like-paypal\nsecret = k\nheader = X-Sign\n"
                     "id = body:id\ntype = body:event_type\n")
-        self.server = self.responder(4)
+        self.via = self.responder(4)
         self.db.sql("INSERT INTO paypal_orders SELECT 'order-' || to_char(n, 'fm000000'), 20, 'EUR' FROM generate_series(0, 119) AS n")
 
     def load(self):
@@ -834,7 +822,7 @@ class PayPal(Example):
         return done
 
     def tell(self, event, word="processed", status=200):
-        a = self.server.request(hook.variables(event, path="/paypal", headers={
+        a = self.via.request(hook.variables(event, path="/paypal", headers={
             "X-Sign": hmac.new(b"k", event, hashlib.sha256).hexdigest()}), event)
         self.assertAnswer(a, status, word)
 
@@ -938,8 +926,8 @@ class Mail(Example):
     def test_mail(self):
         """One mail for a paid order, however often it was told; again after a failure, as the same mail."""
         self.db.sql("INSERT INTO orders (id, total, currency) VALUES ('order-4711', 2000, 'usd')")
-        self.send(session("evt_1", customer_details={"email": "ada@bücher.example"}))
-        self.send(session("evt_2", kind="async_payment_succeeded"))
+        self.deliver(session("evt_1", customer_details={"email": "ada@bücher.example"}))
+        self.deliver(session("evt_2", kind="async_payment_succeeded"))
         folder = tempfile.mkdtemp()
         self.addCleanup(hook.shutil.rmtree, folder)
         program, conf = os.path.join(folder, "sendmail"), os.path.join(folder, "conf")

@@ -22,17 +22,12 @@ def checkout(event_id, order="order_1"):
 
 
 class Bound(hook.Case):
-    def deliver(self, body, status=200, word="processed"):
-        a = self.cgi(body)
-        self.assertAnswer(a, status, word)
-        return a
-
     def test_once_with_its_receipt(self):
         """A bound function runs once for an event, beside its receipt; unbound before: ignored."""
-        self.deliver(checkout("evt_0"), word="ignored")
+        self.deliver(checkout("evt_0"), "ignored")
         self.db.sql(ORDER + bind("checkout.session.completed", "order_paid(jsonb,jsonb)"))
-        self.deliver(checkout("evt_1"))
-        self.deliver(checkout("evt_1"), word="duplicate")
+        self.deliver(checkout("evt_1"), "processed")
+        self.deliver(checkout("evt_1"), "duplicate")
         self.assertEqual(self.db.one("SELECT id || ' ' || paid_by || ' ' || endpoint FROM orders"), "order_1 evt_1 billing")
         self.assertEqual(self.db.count("webhook_inbox", "outcome = 'processed' AND processed_at IS NOT NULL"), 1)
 
@@ -41,40 +36,40 @@ class Bound(hook.Case):
         for name in ("every", "invoices", "exact"):
             self.db.sql(note(name))
         self.db.sql(bind("*", "every(jsonb)") + bind("invoice.*", "invoices(jsonb)"))
-        self.deliver(hook.paid("evt_1"))
+        self.deliver(hook.paid("evt_1"), "processed")
         self.assertEqual(self.db.count("notes"), 0)
         self.assertEqual(self.db.count("ledger_entries"), 1)
-        self.deliver(hook.event("evt_2", "invoice.upcoming", {"id": "in_1"}))
-        self.deliver(hook.event("evt_3", "charge.refunded", {"id": "ch_1"}))
+        self.deliver(hook.event("evt_2", "invoice.upcoming", {"id": "in_1"}), "processed")
+        self.deliver(hook.event("evt_3", "charge.refunded", {"id": "ch_1"}), "processed")
         self.db.sql(bind("invoice.paid", "exact(jsonb)"))
-        self.deliver(hook.paid("evt_4", invoice="in_4"))
+        self.deliver(hook.paid("evt_4", invoice="in_4"), "processed")
         self.assertEqual(self.db.one("SELECT string_agg(who, ' ' ORDER BY event_id) FROM notes"), "invoices every exact")
         self.assertEqual(self.db.count("invoices", "id = 'in_4'"), 0)
 
     def test_a_function_raises(self):
         """An error fails the event with its SQLSTATE and message, and leaves nothing; the repeat succeeds."""
         self.db.sql(note("picky", "RAISE EXCEPTION 'no such order' USING ERRCODE = 'OR001';") + bind("*", "picky(jsonb)"))
-        a = self.deliver(checkout("evt_1"), 500, "handler_failed")
+        a = self.deliver(checkout("evt_1"), "handler_failed", 500)
         self.assertIn("OR001 no such order", a.log)
         self.assertEqual(self.db.count("webhook_inbox"), 0)
         self.db.sql(note("picky"))
-        self.deliver(checkout("evt_1"))
+        self.deliver(checkout("evt_1"), "processed")
 
     def test_a_function_parks(self):
         """SQLSTATE HK001: no repeat can help; parked with the function's words, and none of its writes."""
         self.db.sql(note("never", "INSERT INTO notes VALUES ('x'); RAISE EXCEPTION 'order is of an old shop'"
                                   " USING ERRCODE = 'HK001';") + bind("*", "never(jsonb)"))
-        self.deliver(checkout("evt_1"), word="parked")
+        self.deliver(checkout("evt_1"), "parked")
         self.assertEqual(self.db.one("SELECT last_error FROM webhook_inbox WHERE available_at = 'infinity'"),
                          "parked: order is of an old shop")
         self.assertEqual(self.db.count("webhook_reviews", "reason = 'parked'"), 1)
         self.assertEqual(self.db.count("notes"), 0)
-        self.deliver(checkout("evt_1"), word="duplicate")
+        self.deliver(checkout("evt_1"), "duplicate")
 
     def test_a_function_parks_what_nobody_can_read(self):
         """The same in the stead of a handler in C that cannot read the event either."""
         self.db.sql(note("never", "RAISE EXCEPTION 'no amount' USING ERRCODE = 'HK001';") + bind("invoice.paid", "never(jsonb)"))
-        self.deliver(hook.event("evt_1", "invoice.paid", {"id": "in_1"}), word="parked")
+        self.deliver(hook.event("evt_1", "invoice.paid", {"id": "in_1"}), "parked")
         self.assertEqual(self.db.one("SELECT last_error FROM webhook_inbox"), "parked: no amount")
 
     def test_nothing_is_parked_without_its_receipt(self):
@@ -97,33 +92,33 @@ class Bound(hook.Case):
         """An event that the handler in C would park is applied by the function bound to it."""
         bad = hook.paid("evt_1", amount_paid="20")
         self.db.sql(note("mine") + bind("invoice.paid", "mine(jsonb)"))
-        self.deliver(bad)
+        self.deliver(bad, "processed")
         self.assertEqual(self.db.count("notes"), 1)
         self.assertEqual(self.db.count("webhook_reviews"), 0)
 
     def test_dropped_and_renamed(self):
         """A rename goes on working; a dropped function is named as such, and loses nothing."""
         self.db.sql(note("mine") + bind("*", "mine(jsonb)") + "ALTER FUNCTION mine RENAME TO \"Mine, too\";")
-        self.deliver(checkout("evt_1"))
+        self.deliver(checkout("evt_1"), "processed")
         self.db.sql("DROP FUNCTION \"Mine, too\"(jsonb);")
-        a = self.deliver(checkout("evt_2"), 500, "handler_failed")
+        a = self.deliver(checkout("evt_2"), "handler_failed", 500)
         self.assertIn("42883 the handler bound to stripe checkout.session.completed was dropped", a.log)
         self.db.sql(note("mine") + bind("*", "mine(jsonb)"))
-        self.deliver(checkout("evt_2"))
+        self.deliver(checkout("evt_2"), "processed")
         self.assertEqual(self.db.count("notes"), 2)
 
     def test_a_review_is_not_lost(self):
         """Rows copied to another server without their sequence: an id that comes again costs no review."""
-        self.deliver(hook.event("evt_1", "invoice.voided", {"id": "in_1", "object": "invoice", "status": "void"}))
+        self.deliver(hook.event("evt_1", "invoice.voided", {"id": "in_1", "object": "invoice", "status": "void"}), "processed")
         self.db.sql("INSERT INTO webhook_reviews (id, provider, endpoint, event_id, reason) OVERRIDING SYSTEM VALUE VALUES (1, 'p', 'e', 'x', 'parked')")
-        self.assertIn("23505", self.deliver(hook.paid("evt_2"), 500, "handler_failed").log)
-        self.deliver(hook.paid("evt_2"))
+        self.assertIn("23505", self.deliver(hook.paid("evt_2"), "handler_failed", 500).log)
+        self.deliver(hook.paid("evt_2"), "processed")
         self.assertEqual(self.db.sql("SELECT event_id, reason FROM webhook_reviews WHERE id > 1"), [("evt_2", "payment_for_void_invoice")])
 
     def test_commit_inside(self):
         """A function cannot commit half of it."""
         self.db.sql(note("rash", "INSERT INTO notes VALUES ('x'); COMMIT;") + bind("*", "rash(jsonb)"))
-        self.assertIn("2D000", self.deliver(checkout("evt_1"), 500, "handler_failed").log)
+        self.assertIn("2D000", self.deliver(checkout("evt_1"), "handler_failed", 500).log)
         self.assertEqual(self.db.count("notes") + self.db.count("webhook_inbox"), 0)
 
     def test_refused_where_it_is_bound(self):
@@ -149,18 +144,7 @@ class Command(hook.Case):
 
     def setUp(self):
         super().setUp()
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        self.conf = os.path.join(folder.name, "hookonce.conf")
-        self.configure("stripe", "shopify")
-        os.chmod(self.conf, 0o600)
-
-    def configure(self, *providers):
-        with open(self.conf, "w") as f:
-            f.write("database = %s\n" % self.db.url)
-            for provider in providers:
-                f.write("[endpoint of-%s]\npath = /%s\nprovider = %s\nsecret = %s\n"
-                        % (provider, provider, provider, hook.SECRET))
+        self.write_conf(*("[endpoint of-{0}]\npath = /{0}\nprovider = {0}\nsecret = {1}".format(name, hook.SECRET) for name in ("stripe", "shopify")))
 
     def handlers(self, *args, code=0, stdin=b""):
         got, out, err = run("handlers", *args, env=hook.environment(HOOKONCE_CONF=self.conf), stdin=stdin)

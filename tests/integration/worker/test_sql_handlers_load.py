@@ -16,9 +16,6 @@ def thing(n):
 
 
 class Bound(WorkerCase):
-    def send(self, body, endpoint="billing"):
-        return hook.cgi(self.env, {**hook.signed(body), "SCRIPT_NAME": "/stripe/" + endpoint, "PATH_INFO": ""}, body)
-
     def receipt(self, columns, event_id="evt_1"):
         return self.db.sql("SELECT %s FROM webhook_inbox WHERE event_id = '%s'" % (columns, event_id))[0]
 
@@ -26,7 +23,7 @@ class Bound(WorkerCase):
         """Async: recorded, then worked by the bound function, once; auto and sync at once."""
         self.db.sql(note("mine") + bind("*", "mine(jsonb)"))
         for n, (endpoint, word) in enumerate((("async", "accepted"), ("auto", "processed"), ("sync", "processed"))):
-            self.assertAnswer(self.send(thing(n), endpoint), 200, word)
+            self.deliver(thing(n), word, path="/stripe/" + endpoint)
         self.assertEqual(self.db.count("notes"), 2)
         self.worker("--drain")
         self.assertEqual(self.db.sql("SELECT event_id FROM notes ORDER BY 1"), [("evt_0",), ("evt_1",), ("evt_2",)])
@@ -35,7 +32,7 @@ class Bound(WorkerCase):
     def test_it_raises_under_the_worker(self):
         """SQLSTATE and message are in the log and in last_error; mended, the event is applied."""
         self.db.sql(note("picky", "RAISE EXCEPTION 'no such order' USING ERRCODE = 'OR001';") + bind("*", "picky(jsonb)"))
-        self.assertAnswer(self.send(thing(1)), 200, "accepted")
+        self.deliver(thing(1), "accepted")
         self.db.sql("CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS"  # or a stall would let the drain retry it
                     " $$ BEGIN NEW.available_at := now() + interval '10 min'; RETURN NEW; END $$;"
                     "CREATE TRIGGER hold BEFORE UPDATE ON webhook_inbox FOR EACH ROW"
@@ -52,7 +49,7 @@ class Bound(WorkerCase):
         """HK001: the receipt rests with the function's words, and a review tells of it."""
         self.db.sql(note("never", "INSERT INTO notes VALUES ('x'); RAISE EXCEPTION 'an old shop'"
                                   " USING ERRCODE = 'HK001';") + bind("*", "never(jsonb)"))
-        self.assertAnswer(self.send(thing(1)), 200, "accepted")
+        self.deliver(thing(1), "accepted")
         self.assertIn("outcome=parked", self.worker("--drain"))
         self.assertEqual(self.receipt("available_at, last_error"), ("infinity", "parked: an old shop"))
         self.assertEqual(self.db.sql("SELECT reason, detail ->> 'error' FROM webhook_reviews"), [("parked", "parked: an old shop")])
@@ -61,7 +58,7 @@ class Bound(WorkerCase):
     def test_it_raises_in_auto(self):
         """Auto: what the function refuses now is recorded with its words, and tried again."""
         self.db.sql(note("picky", "RAISE EXCEPTION 'no such order' USING ERRCODE = 'OR001';") + bind("*", "picky(jsonb)"))
-        self.assertAnswer(self.send(thing(1), "auto"), 200, "accepted")
+        self.deliver(thing(1), "accepted", path="/stripe/auto")
         self.assertIn("OR001 no such order", self.receipt("last_error")[0])
         self.db.sql(note("picky") + "UPDATE webhook_inbox SET available_at = now();")
         self.worker("--drain")
@@ -74,7 +71,7 @@ class Bound(WorkerCase):
         self.configure("auto", "deadline = 3s")
         with ThreadPoolExecutor(2) as pool:
             began = hook.idle_time()
-            sync, auto = pool.submit(self.send, thing(1), "sync"), pool.submit(self.send, thing(2), "auto")
+            sync, auto = pool.submit(self.cgi, thing(1), path="/stripe/sync"), pool.submit(self.cgi, thing(2), path="/stripe/auto")
             self.assertAnswer(auto.result(), 200, "accepted")
             self.assertAnswer(sync.result(), 503, "database_timeout")
             self.assertLess(hook.idle_time() - began, 6)
@@ -139,7 +136,7 @@ class Bound(WorkerCase):
 
     def test_ignored_ones_are_reached_later(self):
         """What came before its handler was bound is given to it by retry --ignored."""
-        self.assertAnswer(self.send(thing(1), "sync"), 200, "ignored")
+        self.deliver(thing(1), "ignored", path="/stripe/sync")
         self.db.sql(note("mine") + bind("a.b", "mine(jsonb)"))
         subprocess.run([hook.OPERATOR, "retry", "--config", self.conf, "--ignored", "--yes"], check=True, stdout=subprocess.DEVNULL)
         self.worker("--drain")
@@ -149,9 +146,9 @@ class Bound(WorkerCase):
     def test_it_cannot_reach_another_server(self):
         """A foreign table's server is gone, ours is not: the effect failed, and auto keeps the event."""
         self.db.sql(note("far", "RAISE EXCEPTION 'could not connect to server' USING ERRCODE = '08001';") + bind("a.b", "far(jsonb)"))
-        self.assertAnswer(self.send(thing(1), "auto"), 200, "accepted")
+        self.deliver(thing(1), "accepted", path="/stripe/auto")
         self.assertEqual(self.receipt("last_error"), ("08001 could not connect to server",))
-        self.assertAnswer(self.send(thing(2), "sync"), 500, "handler_failed")
+        self.deliver(thing(2), "handler_failed", 500, path="/stripe/sync")
 
     def test_two_endpoints(self):
         """The same event at two endpoints is two receipts, and each has it applied."""
@@ -159,8 +156,8 @@ class Bound(WorkerCase):
                     "CREATE FUNCTION see(event jsonb, receipt jsonb) RETURNS void LANGUAGE sql AS $$"
                     " INSERT INTO seen VALUES (receipt ->> 'endpoint', receipt ->> 'event_id') $$;" + bind("*", "see(jsonb, jsonb)"))
         for endpoint in ("sync", "auto"):
-            self.assertAnswer(self.send(thing(1), endpoint), 200, "processed")
-            self.assertAnswer(self.send(thing(1), endpoint), 200, "duplicate")
+            self.deliver(thing(1), "processed", path="/stripe/" + endpoint)
+            self.deliver(thing(1), "duplicate", path="/stripe/" + endpoint)
         self.assertEqual(self.db.sql("SELECT * FROM seen ORDER BY 1"), [("auto", "evt_1"), ("sync", "evt_1")])
 
 

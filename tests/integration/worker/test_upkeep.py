@@ -38,13 +38,10 @@ class Drains(Logged):
         self.env.update(self.clock.env)
         self.forward(top=DRAIN)
 
-    def send(self, name):
-        self.deliver(event(name), t=int(self.clock.now()))
-
     def test_a_forward_takes_at_most_sixty_statements(self):
-        self.send("evt_1")
+        self.deliver(event("evt_1"), t=int(self.clock.now()))
         self.log_from_here()
-        self.send("evt_2")
+        self.deliver(event("evt_2"), t=int(self.clock.now()))
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_1", "evt_2"])
         self.assertIn(self.statements(), range(20, 61))
         self.assertEqual(self.statements(UPKEEP), 0)
@@ -55,79 +52,79 @@ class Drains(Logged):
 
     @hook.long
     def test_a_slow_application_causes_no_polling(self):
-        self.send("evt_1")
+        self.deliver(event("evt_1"), t=int(self.clock.now()))
         self.app.answer = lambda request: time.sleep(1.2) or 200
         self.log_from_here()
-        self.send("evt_2")
+        self.deliver(event("evt_2"), t=int(self.clock.now()))
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_1", "evt_2"])
         self.assertIn(self.statements(), range(20, 61))
 
     def test_one_of_many_does_the_upkeep_after_a_minute(self):
-        self.send("evt_0")
+        self.deliver(event("evt_0"), t=int(self.clock.now()))
         self.clock.advance(60)
         self.log_from_here()
         with ThreadPoolExecutor(4) as pool:
-            list(pool.map(self.send, "abcd"))
+            list(pool.map(lambda name: self.deliver(event(name), t=int(self.clock.now())), "abcd"))
         self.assertEqual((self.statements(PRIVILEGES), self.statements(HEARTBEAT), len(self.app.requests)), (1, 2, 5))
 
     def test_the_upkeep_of_cron_counts(self):
         self.cli("worker", "--drain")
         self.log_from_here()
-        self.send("evt_1")
+        self.deliver(event("evt_1"), t=int(self.clock.now()))
         self.assertEqual((self.statements(UPKEEP), len(self.app.requests)), (0, 1))
 
     def test_a_new_sink_does_not_wait_for_the_minute(self):
         dispatch_case.put(self.db, "a", "T")
-        self.send("evt_1")
+        self.deliver(event("evt_1"), t=int(self.clock.now()))
         self.assertEqual(self.db.count("outbox", "published_at = 'infinity'"), 1)
         self.forward(self.sink("crm", "secret = whsec_" + "a2V5" * 8), top=DRAIN)
-        self.send("evt_2")
+        self.deliver(event("evt_2"), t=int(self.clock.now()))
         self.assertEqual(self.db.count("outbox", "delivered_to = '{crm}'"), 1)
 
     def test_a_role_that_cannot_record_never_claims(self):
         """Neither another role's upkeep counts for it, nor its own failed one."""
-        self.send("evt_1")
+        self.deliver(event("evt_1"), t=int(self.clock.now()))
         env, role = self.role()
         self.grant(role)
         self.db.sql("REVOKE DELETE ON hookonce_queue FROM " + role)
         conf = pathlib.Path(self.conf)
         conf.write_text(conf.read_text().replace(self.db.url, env["DATABASE_URL"]))
-        self.send("evt_2")
+        self.deliver(event("evt_2"), t=int(self.clock.now()))
         # The sweep needs DELETE too, so it would hide a missing check. This lock would time out the repair, which skips that part.
         dispatch_case.put(self.db, "1", "A")
         self.db.sql("UPDATE outbox SET routing = 1 WHERE sink IS NULL")
         with servers.Lock(self.db, "SELECT FROM outbox WHERE sink IS NULL FOR UPDATE"):
-            self.send("evt_3")
+            self.deliver(event("evt_3"), t=int(self.clock.now()))
         self.assertEqual(self.db.sql("SELECT attempts FROM hookonce_queue"), [("0",)] * 2)
 
     def test_an_abandoned_last_attempt_is_dead_lettered_within_a_minute(self):
         self.hold_retries()
         self.app.answer = lambda request: 500
-        self.send("first")
+        self.deliver(event("first"), t=int(self.clock.now()))
         self.db.set_deliveries("attempts = 100, available_at = now()")
         add_receipts(self.db, 2, "a.b")
         self.db.sql("UPDATE webhook_inbox SET attempts = 10 WHERE processed_at IS NULL")
         self.clock.advance(60)
-        self.send("second")
+        self.deliver(event("second"), t=int(self.clock.now()))
         self.assertEqual(self.db.sql("SELECT reason, count(*) FROM webhook_reviews GROUP BY 1 ORDER BY 1"),
                          [("attempts_exhausted", "2"), ("message_undelivered", "1")])
 
     def test_a_success_ends_an_outage_without_the_upkeep(self):
         self.app.answer = lambda request: 502
-        self.send("evt_1")
+        self.deliver(event("evt_1"), t=int(self.clock.now()))
         self.db.set_deliveries("available_at = now() + interval '10 minutes'")
         self.app.answer = lambda request: 200
-        self.send("evt_2")
+        self.deliver(event("evt_2"), t=int(self.clock.now()))
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_1", "evt_2"])
 
     def test_without_a_writable_file_every_drain_does_the_upkeep(self):
         self.env["TMPDIR"] = self.dir
-        self.send("evt_1")
+        self.deliver(event("evt_1"), t=int(self.clock.now()))
         file, = pathlib.Path(self.dir).glob("hookonce-*/upkeep-*")
         file.unlink()
         os.mkdir(file)
         self.log_from_here()
-        self.send("evt_2")
+        self.deliver(event("evt_2"), t=int(self.clock.now()))
         self.assertEqual((self.statements(PRIVILEGES), len(self.app.requests)), (1, 2))
 
 

@@ -7,9 +7,8 @@ from dashboard_case import Program
 
 class ActionCase(Program):
     def configure(self, endpoint="", top="", database=None):
-        self.write("database = %s\npage_operators = anna\n%s\n[endpoint shop]\npath = %s\nprovider = stripe\nsecret = %s\n%s\n"
-                   "[sink crm]\ntype = exec\ncommand = cat >/dev/null\n" % (database or self.db.url, top, hook.PATH, hook.SECRET, endpoint))
-        self.env = hook.environment(HOOKONCE_CONF=self.conf)
+        self.write_conf("page_operators = anna", top, hook.ENDPOINT.replace("billing]", "shop]"), endpoint,
+                        "[sink crm]\ntype = exec\ncommand = cat >/dev/null", database=database)
 
     def setUp(self):
         super().setUp()

@@ -105,16 +105,18 @@ class Case(dashboard_case.Program):
         return 200, {}, json.dumps({"id": "in_1", "object": "list", "has_more": False, "data": events}).encode()
 
     def configure(self, more="", top="", secret=hook.SECRET, database=None):
-        self.write("database = %s\npage_operators = anna\n%s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n"
-                   "api = %s\napi_key = rk_live_1\n%s\n" % (database or self.db.url, top, hook.PATH, secret, self.server.url, more))
+        self.write_conf("page_operators = anna", top, hook.ENDPOINT.replace(hook.SECRET, secret),
+                        "api = " + self.server.url, "api_key = rk_live_1", more, database=database)
 
     def run_(self, *args):
         return subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
 
     def ok(self, *args):
-        run = self.run_(*args)
-        self.assertEqual(run.returncode, 0, run)
-        return run.stdout
+        return self.hookonce(*args).stdout
+
+    def next_event(self, event_type="order.paid", top=(), **members):
+        self.serial += 1
+        return hook.event("evt_%d" % self.serial, event_type, members, **dict(top))
 
     def payment(self, days_ago=0):
         """An event that the provider lists from now on."""
@@ -124,7 +126,7 @@ class Case(dashboard_case.Program):
         return json.dumps(self.listed[-1]).encode()
 
     def pay(self, status=200, **more):
-        self.assertAnswer(self.cgi(self.payment(), **more), status)
+        self.deliver(self.payment(), status=status, **more)
 
     def kill_attempt(self, events=1, top=""):
         """A dispatcher is killed while it sends new messages, and cron repeats them five minutes later."""

@@ -148,6 +148,9 @@ class Instance:
         os.chmod(f.name, mode)
         return f.name
 
+    def deliver(self, body, **more):
+        return hook.deliver(self.port, body, **more)
+
     def configure(self, db, at="/etc/hookonce.conf", edit=None):
         """The shipped example with this database and the tests' secret, readable by the
         program's group alone."""

@@ -42,13 +42,7 @@ class Dispatch(hook.Case):
 
     def configure(self, top="", **sinks):
         """A sink's lines by its name."""
-        with open(self.conf, "w") as f:
-            os.chmod(self.conf, 0o600)
-            f.write("database = %s\n%s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n"
-                    % (self.db.url, top, hook.PATH, hook.SECRET))
-            for name, lines in sinks.items():
-                f.write("[sink %s]\n%s\n" % (name, "\n".join(lines)))
-        self.env = hook.environment(HOOKONCE_CONF=self.conf)
+        self.write_conf(top, hook.ENDPOINT, *("\n".join(["[sink %s]" % name, *lines]) for name, lines in sinks.items()))
 
     def http(self, receiver, *more, path="/hook"):
         return ["type = http", "url = %s%s" % (receiver.url, path), SECRET, *more]

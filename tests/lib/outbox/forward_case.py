@@ -15,6 +15,7 @@ def event(event_id, event_type="order.paid", **members):
 
 class Forward(Shape):
     """self.app is the application."""
+    outcome = "accepted"
 
     def setUp(self):
         super().setUp()
@@ -24,16 +25,13 @@ class Forward(Shape):
     def sink(self, name, *keys):
         return "[sink %s]\ntype = http\nurl = %s/%s\n%s\n" % (name, self.app.url, name, "\n".join(keys))
 
-    def forward(self, *sink_keys, endpoint="", top=""):
+    def forward(self, *sink_keys, endpoint="", top="", database=None):
         """Forwards the endpoint billing to the sink app."""
-        self.configure("%s\n%s%s\nforward = app\n%s" % (top, STRIPE, endpoint, self.sink("app", *sink_keys)))
+        self.write_conf(top, STRIPE + endpoint, "forward = app", self.sink("app", *sink_keys), database=database)
 
     def has_confirmed(self, sink="app"):
         """As if the application had confirmed an earlier forward."""
         self.db.sql("INSERT INTO hookonce_sinks (name, confirmed) VALUES ('%s', true) ON CONFLICT (name) DO UPDATE SET confirmed = true" % sink)
-
-    def deliver(self, body, word="accepted", **more):
-        self.assertAnswer(self.cgi(body, **more), 200, word)
 
     def cli(self, *args):
         run = self.operator(*args, env=hook.environment(), timeout=hook.PATIENCE)

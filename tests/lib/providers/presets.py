@@ -327,6 +327,16 @@ def section(name, provider=None, more=""):
         name, name, provider or name, secret_of(name), url, more)
 
 
+def request(name, body, parts, **more):
+    """The CGI variables and the body of a request with a signer's parts. These are headers, except that ?NAME is a query
+    parameter, and that =body and =type replace the body and its type."""
+    body = parts.get("=body", body)
+    more.setdefault("CONTENT_TYPE", parts.get("=type", "application/json"))
+    query = urllib.parse.urlencode({k[1:]: v for k, v in parts.items() if k[0] == "?"})
+    headers = {k: v for k, v in parts.items() if k[0] not in "?="}
+    return hook.variables(body, path="/webhooks/" + name, headers=headers, QUERY_STRING=query, **more), body
+
+
 def run(*args, env=None):
     got = subprocess.run([hook.OPERATOR, *args], env=env or hook.environment(), capture_output=True, text=True)
     return got.returncode, got.stdout, got.stderr

@@ -29,17 +29,14 @@ class Shape(hook.Case):
         self.env = hook.environment(HOOKONCE_CONF=self.conf)
 
     def configure(self, text):
-        with open(self.conf, "w") as f:
-            f.write("database = %s\n%s" % (self.db.url, text))
-        os.chmod(self.conf, 0o600)
+        self.write_conf(text)
 
     def start(self, text):
         self.configure(text)
         return self.responder()
 
     def send(self, r, path, body, variables, method="POST"):
-        v = {**hook.variables(body, path=path), "REQUEST_METHOD": method, **variables}
-        return r.request({k: x for k, x in v.items() if x is not None}, body)
+        return r.post(path, body, variables, method)
 
     def receipts(self):
         return self.db.sql("SELECT event_id, event_type, deliveries FROM webhook_inbox ORDER BY received_at, event_id")
@@ -47,9 +44,7 @@ class Shape(hook.Case):
     def refused(self, text):
         """The message about a configuration."""
         self.configure(text)
-        run = subprocess.run([hook.OPERATOR, "config", "--config", self.conf], capture_output=True, text=True)
-        self.assertEqual(run.returncode, 3, run)
-        return run.stderr
+        return self.hookonce("config", code=3).stderr
 
     def operator(self, *args, **more):
         return subprocess.run([hook.OPERATOR, *args, "--config", self.conf], capture_output=True, text=True, **more)

@@ -41,13 +41,11 @@ class Case(hook.Case):
 
     def configure(self, database=None, keys="", spool=None, **endpoints):
         """Each endpoint is named after its provider: PROVIDER="further keys"."""
-        text = "database = %s\nspool = %s\n%s\n" % (database or self.db.url, spool or self.spool, keys)
+        text = "spool = %s\n%s\n" % (spool or self.spool, keys)
         for name, more in (endpoints or {"github": "sends_once = off\nmode = auto"}).items():
             secret = "whsec_" + 32 * "A" if name == "supabase" else hook.SECRET
             text += "[endpoint %s]\npath = /%s\nprovider = %s\nsecret = %s\n%s\n" % (name, name, name, secret, more)
-        with open(os.open(self.conf + ".new", os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
-            f.write(text)
-        os.rename(self.conf + ".new", self.conf)
+        self.write_conf(text, database=database)
 
     def send(self, request, status=200, word="spooled", **more):
         answer = hook.cgi(self.env, *request, **more)

@@ -41,13 +41,9 @@ class WorkerCase(hook.Case):
         self.addCleanup(self.end_workers)
 
     def configure(self, mode, extra="", top=""):
-        with open(self.conf, "w") as f:
-            os.chmod(self.conf, 0o600)
-            f.write("database = %s\n%s\n" % (self.db.url, top))
-            for name, m in (("billing", mode), ("sync", "sync"), ("auto", "auto"), ("async", "async")):
-                f.write("[endpoint %s]\npath = /stripe/%s\nprovider = stripe\nsecret = %s\nmode = %s\n%s\n"
-                        % (name, name, hook.SECRET, m, extra if m == mode else ""))
-        self.env = hook.environment(HOOKONCE_CONF=self.conf)
+        modes = {"billing": mode, "sync": "sync", "auto": "auto", "async": "async"}
+        self.write_conf(top, *("%s\nmode = %s\n%s" % (hook.ENDPOINT.replace("billing", name), m, extra if m == mode else "")
+                               for name, m in modes.items()))
 
     def worker(self, *args, wait=True):
         """Runs hookonce worker; with wait, to its end: its log."""
