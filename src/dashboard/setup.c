@@ -209,6 +209,10 @@ static void add_endpoint(struct page *p, const struct health *health,
     buf_text(&p->html, "register this URL with the provider: <code class=\"copy\">");
     add_url(p, origin_public(p->request), endpoint);
     buf_text(&p->html, "</code>");
+    if (endpoint->forwards.count > 0)
+        buf_text(&p->html,
+                 "<br>It replaces your route's URL there: never register both. With a rule "
+                 "that keeps the route's URL, register nothing.");
     if (!add_requests(p, health, endpoint->name))
         buf_text(&p->html, "<br>no events from the provider yet");
     ui_row_actions(&p->html);

@@ -150,6 +150,21 @@ static void post_test_event(struct doctor *d, const struct conf_endpoint *e, con
     web_free(web);
 }
 
+static void test_endpoint(struct doctor *d, const struct conf_endpoint *e, const char *url)
+{
+    if (!scheme_can_sign(&e->policy))
+        doctor_report(d, DOCTOR_NOTE, "address",
+                      "hookonce responds, but cannot sign a test event for endpoint %s", e->name);
+    else if (strncmp(probe_place(e->policy.scheme->type), "is:", 3) == 0)
+        doctor_report(
+            d, DOCTOR_NOTE, "address",
+            "hookonce responds, but is not tested: all events of %s have the same type, so its "
+            "handler would process the test event",
+            e->name);
+    else
+        post_test_event(d, e, url);
+}
+
 static void check_key_source(struct doctor *d, const struct conf_endpoint *e)
 {
     char error[SCHEME_DETAIL_MAX];
@@ -171,16 +186,11 @@ static void check_endpoint_url(struct doctor *d, const struct conf *conf, const 
         doctor_report(
             d, DOCTOR_FAILED, "address",
             "no endpoint matches this URL: correct the URL or the endpoint's path setting");
-    else if (e->wrong != NULL || !scheme_can_sign(&e->policy))
+    else if (e->wrong != NULL)
         doctor_report(d, DOCTOR_NOTE, "address", "cannot sign a test event for endpoint %s",
                       e->name);
-    else if (strncmp(probe_place(e->policy.scheme->type), "is:", 3) == 0)
-        doctor_report(d, DOCTOR_NOTE, "address",
-                      "not tested: all events of %s have the same type, so its handler would "
-                      "process the test event",
-                      e->name);
     else if (hookonce_responds(d, url))
-        post_test_event(d, e, url);
+        test_endpoint(d, e, url);
     if (e != NULL && e->wrong == NULL && e->policy.scheme->jwt.on &&
         scheme_fetches_keys(&e->policy))
         check_key_source(d, e);

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/jsonbuild.h"
 #include "conf/known_secrets.h"
+#include "http/own_response.h"
 #include "probe.h"
 #include "provider/id_rules.h"
 #include "reach.h"
@@ -264,25 +265,45 @@ static enum status run_tests(struct trial *t, bool json)
     return ST_OK;
 }
 
+static void print_only_result(bool passed, const char *got, int64_t began, bool json)
+{
+    static const struct test check = {.what = "hookonce responds"};
+
+    print_result(&check, passed, got, clock_ms() - began, json, false);
+    if (json)
+        print_json_end(1);
+}
+
+/* A gateway's notification has no room for the type of a test, so it would be forwarded. */
+static enum status end_unsigned(enum status error, int64_t began, bool json)
+{
+    const bool passed = error == ST_SIG_MISSING;
+
+    print_only_result(passed,
+                      passed
+                          ? "no event was sent, because the application would take it for a payment"
+                          : status_text(error),
+                      began, json);
+    return passed ? ST_OK : cmd_fail(ST_REFUSED, "no working endpoint has this URL");
+}
+
 /* An application with the same secret would act on a signed event, so an unsigned request must
  * first show that hookonce responds. */
 static enum status require_hookonce(struct trial *t, bool is_route, bool json)
 {
-    static const struct test check = {.what = "hookonce responds"};
     struct web_response response;
     const int64_t began = clock_ms();
     enum status status = reach_check(t->url, NULL, "", &response);
     const char *foreign = status == ST_OK ? server_error_of_check(&response) : NULL;
+    const enum status error = own_response_error(&response);
 
     buf_release(&response.body);
     if (status != ST_OK)
         return cmd_fail(ST_REFUSED, "%s: %s", t->url, response.error);
     if (foreign == NULL)
-        return ST_OK;
+        return scheme_can_sign(t->policy) ? ST_OK : end_unsigned(error, began, json);
     snprintf(t->got, sizeof(t->got), "%d, but not from hookonce", response.code);
-    print_result(&check, false, t->got, clock_ms() - began, json, false);
-    if (json)
-        print_json_end(1);
+    print_only_result(false, t->got, began, json);
     cmd_warn("%d: %s", response.code, is_route ? REACH_NO_RULE : foreign);
     return cmd_fail(ST_REFUSED, "hookonce does not respond at this URL, so no event was sent");
 }
@@ -315,7 +336,7 @@ static enum status test_url(const struct command *c, struct signer *signer)
                           .may_be_route = is_route || signer->endpoint == NULL};
     enum status status = require_hookonce(&trial, is_route, c->json);
 
-    if (status != ST_OK)
+    if (status != ST_OK || !scheme_can_sign(&signer->policy))
         return status;
     if (signer->policy.url == NULL)
         signer->policy.url = trial.url; /* some providers sign the URL */
@@ -343,7 +364,8 @@ static enum status selftest(struct command *c)
     if (endpoint == NULL && c->value[SECRET] == NULL && find_endpoint(c, name))
         endpoint = name;
     status = signer_init(&signer, c->value[PROVIDER], c->value[SECRET], endpoint, c->config);
-    if (status == ST_OK && strncmp(probe_place(signer.policy.scheme->type), "is:", 3) == 0)
+    if (status == ST_OK && scheme_can_sign(&signer.policy) &&
+        strncmp(probe_place(signer.policy.scheme->type), "is:", 3) == 0)
         status = cmd_fail(ST_USAGE,
                           "cannot test this endpoint: all its events have the same type, so its "
                           "handler would process the test events");

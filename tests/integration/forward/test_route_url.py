@@ -98,6 +98,14 @@ class RouteUrl(hook.Case):
         self.assertIn("directly to the route of forward billing", self.hookonce("trigger", "stripe", "invoice.paid", "--url", self.url).stderr)
 
     @hook.long
+    def test_selftest_sends_a_gateway_no_payment(self):
+        self.write_conf(hook.ENDPOINT.replace("= stripe", "= robokassa"), self.forward)
+        self.assertRegex(self.hookonce("selftest", self.url).stdout, r"\Aok +hookonce responds .*no event was sent.*\n\Z")
+        self.target = "/nothing"
+        self.assertIn("no endpoint has this path", self.hookonce("selftest", self.url, code=1).stdout)
+        self.assertEqual((self.db.count("webhook_inbox"), self.at_shop), (0, []))
+
+    @hook.long
     def test_a_rejection_suggests_the_secret(self):
         self.hold_retries()
         for self.shop_response in 400, 401, 404:
