@@ -53,6 +53,10 @@ MUTANTS = {
          ["receive/test_providers.py::Providers::test_signed_id"]),
     ),
     5: (
+        ("a gateway's checkout form verifies", [("src/provider/protocols/notification.c", "i < GATEWAY_REQUIRED", "i < 0")],
+         ["providers/test_gateways.py::Gateways::test_what_a_buyer_gets"]),
+        ("a gateway's field may be repeated", [("src/provider/protocols/notification.c", "size_t i = 1;", "size_t i = fields->count;")],
+         ["providers/test_gateways.py::Gateways::test_forgeries"]),
         ("an invalid nested token stays in the event", [("src/provider/event/decoding.c", 'buf_text(&m->replacement, "null");', "")],
          ["providers/test_decoding.py::Members::test_only_verified_tokens_become_data"]),
         ("any chain is trusted", [("src/common/chain.c", "*why == NULL ? ST_OK : ST_SIG_FORGED", "ST_OK")],

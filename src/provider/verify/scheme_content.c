@@ -40,9 +40,11 @@ void content_release(struct scheme_content *content)
         buf_release(&content->url[i]);
     for (int i = 0; i < CONTENT_PLACES; i++)
         buf_release(&content->placed[i]);
-    notification_release(&content->notification);
-    buf_wipe(&content->gateway_text);
-    buf_wipe(&content->gateway_key);
+    if (content->notification.json != NULL || content->notification.form != NULL) {
+        notification_release(&content->notification);
+        buf_wipe(&content->gateway_text);
+        buf_wipe(&content->gateway_key);
+    }
 }
 
 enum status content_open(struct scheme_content *content, const struct scheme *scheme,

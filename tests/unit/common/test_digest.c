@@ -140,5 +140,5 @@ Test(digest, other_hashes)
         cr_expect_str_eq(hex_of(out, len), cases[i].plain);
     }
     cr_expect_str_eq(digest_name(DIGEST_SHA1), "sha1");
-    cr_expect_null(digest_name((enum digest_hash)4));
+    cr_expect_null(digest_name(DIGEST_SHA384 + 1));
 }

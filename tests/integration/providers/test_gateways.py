@@ -1,0 +1,167 @@
+"""Guarantees 2 and 5 for payment gateways: a notification verifies, and a checkout form or a redirect does not."""
+import base64
+import json
+import pathlib
+import random
+import urllib.parse
+
+import gateways
+import hook
+import receiver
+from gateways import PAYMENTS, form, payment, sign
+
+VECTORS = json.loads(pathlib.Path(hook.ROOT, "tests/data/gateways.json").read_text())
+REPLIES = {"alipay": b"success", "ecpay": b"1|OK", "robokassa": b"OK1001"}
+REFUND = {"orderId": 77, "sessionId": "1001", "refundsUuid": "r1", "merchantId": 11, "amount": 4321, "currency": "PLN", "status": 0}
+OTHER_STATUS = {"alipay": {"trade_status": "TRADE_CLOSED"}, "ecpay": {"RtnCode": "2"}, "liqpay": {"status": "wait_secure"},
+                "midtrans": {"transaction_status": "refund"}, "payfast": {"payment_status": "PENDING"}, "payu": {"status": "PENDING"},
+                "redsys": {"Ds_Response": "0190"}, "skrill": {"status": "-3"}}
+
+
+def fields_of(body):
+    return dict(urllib.parse.parse_qsl(body.decode(), keep_blank_values=True))
+
+
+class Gateways(hook.Case):
+    def start(self, secrets={}, more=""):
+        self.write_conf(*(gateways.section(name, secrets.get(name)) + more for name in PAYMENTS))
+        self.process = self.responder()
+
+    def notify(self, name, variables, body):
+        return self.process.request(hook.variables(body, path="/webhooks/" + name, **variables), body)
+
+    def assertRejected(self, name, request, word="signature_malformed"):
+        with self.subTest(name, body=request[1]):
+            self.assertAnswer(self.notify(name, *request), 400, word)
+
+    def test_vectors(self):
+        self.start(VECTORS["secrets"])
+        for v in VECTORS["accepted"]:
+            with self.subTest(v):
+                self.assertAnswer(self.notify(v["provider"], v["variables"], v["body"].encode()), 200, "ignored")
+        self.assertCountEqual(self.db.sql("SELECT provider, event_id, event_type FROM webhook_inbox"),
+                              [(v["provider"], v["id"], v["type"]) for v in VECTORS["accepted"]])
+        self.assertEqual(self.db.count("webhook_reviews"), 0)
+
+    @hook.long
+    def test_a_forward_is_the_original_request(self):
+        """It counts as delivered only with the gateway's own acknowledgement."""
+        shop = receiver.Receiver()
+        self.addCleanup(shop.close)
+        self.start(VECTORS["secrets"], "forward = %s\n" % shop.url)
+        for name in PAYMENTS:
+            v = [v for v in VECTORS["accepted"] if v["provider"] == name][-1]
+            with self.subTest(name):
+                self.assertAnswer(self.notify(name, {**v["variables"], "QUERY_STRING": "token=a%2Fb&for=" + name}, v["body"].encode()), 200)
+                self.drain_queue(code=None)
+                got = next(got for got in shop.requests if got.path.endswith("?token=a%2Fb&for=" + name))
+                self.assertEqual(got.body, v["body"].encode())
+                for header in "openpayu-signature", "x-openpayu-signature":
+                    self.assertEqual(got.headers.get(header), v["variables"].get("HTTP_OPENPAYU_SIGNATURE"))
+        self.assertCountEqual([sink for sink, in self.db.sql("SELECT sink FROM hookonce_queue")], REPLIES)
+
+    @hook.long
+    def test_a_retry_is_a_duplicate_and_another_status_is_not(self):
+        self.start()
+        for word in "ignored", "duplicate":
+            for name in PAYMENTS:
+                answer = self.notify(name, *sign(name, payment(name, **({"notify_time": word} if name == "alipay" else {}))))
+                self.assertEqual((answer.status, answer.word, answer.body), (200, word, REPLIES.get(name, b"OK")), name)
+            others = [(name, payment(name, **change)) for name, change in OTHER_STATUS.items()]
+            others += [("przelewy24", REFUND), ("ecpay", payment("ecpay", SimulatePaid="1"))]
+            for part in "10", "20":
+                others += [("liqpay", payment("liqpay", status="reversed", refund_amount=part)),
+                           ("midtrans", payment("midtrans", transaction_status="partial_refund", refund_amount=part)),
+                           ("payu", {"refundId": part, "status": "FINALIZED"}), ("redsys", payment("redsys", Ds_Response="0900", Ds_Amount=part))]
+            for name, fields in others:
+                self.assertEqual(self.notify(name, *sign(name, fields)).word, word, fields)
+        self.assertEqual(self.db.count("webhook_reviews"), 0)
+
+    @hook.long
+    def test_forgeries(self):
+        self.start()
+        for name in PAYMENTS:
+            variables, body = sign(name, payment(name))
+            altered = body.replace(b"4321", b"4322")
+            for field in {"data", "Ds_MerchantParameters"} & set(fields_of(body)):
+                data = base64.urlsafe_b64decode(fields_of(body)[field]).replace(b"4321", b"4322")
+                altered = form({**fields_of(body), field: base64.b64encode(data)})[1]
+            self.assertRejected(name, (variables, altered), "signature_mismatch")
+            self.assertRejected(name, sign(name, payment(name), gateways.secret_of(name, "another")), "signature_mismatch")
+            if variables is gateways.FORM:
+                self.assertEqual(self.notify(name, {}, json.dumps(fields_of(body)).encode()).status, 400)
+                repeated = [body + b"&" + alias for pair in body.split(b"&") for alias in
+                            (pair, b"+" + pair, pair.replace(b"_", b"."), pair.replace(b"=", b"[]="), pair.replace(b"=", b"%00x="))]
+            else:
+                repeated = [b'{"%s": "1", %s' % (alias.encode(), body[1:]) for member in json.loads(body)
+                            for alias in (member, "\\u%04x%s" % (ord(member[0]), member[1:]))]
+            for text in repeated:
+                self.assertEqual(self.notify(name, variables, text).status, 400, text)
+        self.assertEqual(self.db.count("webhook_inbox"), 0)
+
+    def test_what_a_buyer_gets(self):
+        """Each of these has a valid signature."""
+        self.start()
+        checkout = {"ChoosePayment": "ALL", "MerchantTradeNo": "1001", "ReturnURL": "https://shop.example/", "TradeDesc": "x&TradeNo=77"}
+        for name, fields in (
+                ("alipay", {"method": "alipay.trade.page.pay.return", "trade_no": "77", "total_amount": "4321.00", "charset": "utf-8"}),
+                ("ecpay", checkout), ("ecpay", {**checkout, "RtnCode": "1"}),
+                ("ecpay", {"MerchantTradeNo": "1001", "Remark": "x", "RtnCode": "1", "RtnMsg": "x&returnURL=https://shop.example/"}),
+                ("liqpay", {"action": "pay", "order_id": "1001", "amount": 4321, "description": '","status":"success'}),
+                ("midtrans", payment("midtrans", status_code="201")),
+                ("payfast", {"m_payment_id": "1001", "amount": "4321.00", "item_name": "x&payment_status=COMPLETE"}),
+                ("przelewy24", {"sessionId": "1001", "merchantId": 11, "amount": 4321, "currency": "PLN"}),
+                ("redsys", {"DS_MERCHANT_ORDER": "1001", "DS_MERCHANT_AMOUNT": "4321"}),
+                ("robokassa", {"OutSum": "shop:4321", "InvId": "1001"}), ("robokassa", {"OutSum": "11", "InvId": "4321:1001"}),
+                ("robokassa", payment("robokassa", text="x\x80\0\0:Shp_paid=1")),
+                ("skrill", payment("skrill", mb_amount="", mb_currency="", status="")),
+                ("skrill", payment("skrill", mb_amount="\x80\0\0" "4321")), ("skrill", payment("skrill", mb_currency="EUR-", status="2"))):
+            self.assertRejected(name, sign(name, fields))
+        variables, body = gateways.payu_text(gateways.secret_of("payu"), "description=Coffee&totalAmount=4321&", "SHA-256")
+        self.assertRejected("payu", ({**variables, **gateways.FORM}, body), "not_json")
+        self.assertEqual(self.db.count("webhook_inbox"), 0)
+
+    def test_moved_digits_do_not_suppress_another_payment(self):
+        self.start()
+        for fields in payment("skrill", "001", merchant_id="111"), payment("skrill", "001", mb_amount="1"), payment("skrill", "001"):
+            self.assertAnswer(self.notify("skrill", *sign("skrill", fields)), 200, "ignored")
+
+    @hook.long
+    def test_rotation(self):
+        self.write_conf(*(gateways.section(name, gateways.secret_of(name, "another")) + "secret = " + gateways.secret_of(name) for name in PAYMENTS))
+        self.process = self.responder()
+        for name in PAYMENTS:
+            self.assertAnswer(self.notify(name, *sign(name, payment(name))), 200, "ignored")
+
+    @hook.long
+    def test_mutated_vectors(self):
+        """No mutation crashes the responder, or makes a new event. Midtrans does not sign its whole id."""
+        self.test_vectors()
+        chance = random.Random(1)
+        pieces = [b"", b"&", b"=", b"%", b"%00", b"\0", b'"', b"\\", b"{", b"[", b",", b":", b"+", b"-", b"9", b"\xff", b"&a=" * 1001]
+        for _ in range(3000):
+            v = chance.choice(VECTORS["accepted"])
+            body = bytearray(v["body"].encode())
+            for _ in range(chance.randint(1, 3)):
+                at = chance.randrange(len(body))
+                body[at:at + chance.choice((0, 1, 1, 8))] = chance.choice(pieces)
+            answer = self.notify(v["provider"], v["variables"], bytes(body))
+            self.assertIn(answer.status, (200, 400), body)
+            if answer.status == 200 and v["provider"] != "midtrans":
+                self.assertEqual(answer.word, "duplicate", body)
+
+    def test_configuration(self):
+        for section, error in ((gateways.section("ecpay", "KeyAlone"), "HASHKEY:HASHIV"),
+                               (gateways.section("alipay", "public") + "algorithm = hash", "must contain {secret}"),
+                               (gateways.section("liqpay") + "signed = {gateway}", "{gateway} only as")):
+            self.write_conf(section)
+            self.assertIn(error, self.hookonce("config", code=None).stderr)
+        self.assertIn("Not signed: The query, and all fields but merchant_id", self.hookonce("providers", "skrill").stdout)
+
+    def test_commands_say_what_they_cannot_sign(self):
+        self.write_conf(gateways.section("skrill"))
+        shop = receiver.Receiver()
+        self.addCleanup(shop.close)
+        self.assertIn("use hookonce send", self.hookonce("sign", "-", input="{}", code=2).stderr)
+        self.assertIn("no valid merchant_id", self.hookonce("send", "--url", shop.url, "-", input="{}", code=None).stderr)
+        self.assertEqual(shop.requests, [])
