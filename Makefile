@@ -143,10 +143,13 @@ $(B)/migrations.c: $(MIGRATIONS) Makefile | $(B)
 
 SDK_SOURCES := $(shell find src/sdk ! -name '*.pyc' ! -name __pycache__)
 
-.PHONY: sdk
+.PHONY: sdk version
+version: ## copy the version from include/common/version.h into the libraries
+	@src/sdk/version.sh --write
+
 sdk: $(B)/sdk/complete ## build the applications' packages, in build/sdk
 
-$(B)/sdk/complete: $(SDK_SOURCES) LICENSE
+$(B)/sdk/complete: $(SDK_SOURCES) LICENSE include/common/version.h
 	@src/sdk/pack.sh $(@D)
 	@touch $@
 
@@ -236,9 +239,10 @@ $(B)/hookonce.bash: $(B)/hookonce
 RESTORE_OWNER = $(if $(filter $(CURDIR)/%,$(abspath $(B))),chown -fhR --from=0 --reference=. $(B) || true)
 
 # Each file is replaced in one step: web servers start the programs meanwhile. Releases up to 1.4 had their guides directly in guides/.
+# Another release's packages are removed, because the guides name the packages by wildcard.
 install: all sdk $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 	@$(RESTORE_OWNER)
-	@rm -f $(DESTDIR)$(DOCDIR)/guides/*.md
+	@rm -f $(DESTDIR)$(DOCDIR)/guides/*.md $(DESTDIR)$(SDKDIR)/hookonce-*
 	@set -e; for place in $(PLACES); do \
 		mode=$${place%%:*}; to=$(DESTDIR)$${place##*:}; from=$${place#*:}; from=$${from%:*}; \
 		case $$from in $(B)/*) install -D -m $$mode $$from $$to.new ;; \

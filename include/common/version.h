@@ -1,4 +1,5 @@
-/* version.h: the version of the programs, the package and the archive. */
+/* version.h: the version of the programs, the package, the archive and the libraries. After
+ * changing it, run make version, which copies it into the libraries' sources. */
 #ifndef HOOKONCE_VERSION_H
 #define HOOKONCE_VERSION_H
 

@@ -4,10 +4,11 @@
 #define HOOKONCE_SDK_REPORT_H
 
 #include "common/compiler.h"
+#include "common/version.h"
 #include <stdbool.h>
 
-#define SDK_VERSION    "1.5.0" /* of the libraries in src/sdk */
-#define SDK_REPORT_MAX 128     /* of the texts that this module writes */
+#define SDK_VERSION    HOOKONCE_VERSION /* of the libraries in src/sdk */
+#define SDK_REPORT_MAX 128              /* of the texts that this module writes */
 
 enum sdk_flag {
     SDK_FUNCTION = 1 << 0,
@@ -35,7 +36,7 @@ struct sdk_report sdk_report_parse(const char *header) MUST_CHECK;
 /* Writes the library and the flags that describe its setup, in the header's syntax. The flags that
  * depend on the event are left out, so the text changes only with the application. Returns out. */
 const char *sdk_report_format(const struct sdk_report *report, char out[SDK_REPORT_MAX]);
-/* The same for people: "laravel/1.5.0 (middleware, signed)", or "an unnamed library". */
+/* The same for people: "laravel/1.2.3 (middleware, signed)", or "an unnamed library". */
 const char *sdk_report_describe(const struct sdk_report *report, char out[SDK_REPORT_MAX]);
 
 /* Returns the failure that the flags report beside a confirmation, with its remedy; or NULL. */

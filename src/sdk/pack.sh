@@ -9,7 +9,7 @@ mkdir -p "$1"
 out=$(cd "$1" && pwd)
 cd "$(dirname "$0")"
 # shellcheck disable=SC2034
-version=$(cat VERSION) licence=$(cd ../.. && pwd)/LICENSE
+version=$(./version.sh) licence=$(cd ../.. && pwd)/LICENSE
 sdk_root=$PWD work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

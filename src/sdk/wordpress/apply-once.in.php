@@ -3,7 +3,7 @@
 /**
  * Plugin Name: Apply webhooks once
  * Description: Applies each webhook that hookonce forwards exactly once.
- * Version: 1.5.0
+ * Version: @VERSION@
  * Requires at least: 6.1
  * Requires PHP: 8.0
  * Update URI: false

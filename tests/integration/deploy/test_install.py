@@ -74,6 +74,7 @@ class Install(unittest.TestCase):
             before = tree(root)
             make("install", "DESTDIR=" + root)
             self.assertGreater(len(tree(root)), len(before) + 50)
+            pathlib.Path(root, "usr/local/share/hookonce/sdk/hookonce-1.2.0.tgz").touch()  # an upgrade removes it
             make("install", "DESTDIR=" + root)
             make("uninstall", "DESTDIR=" + root)
             after = tree(root)

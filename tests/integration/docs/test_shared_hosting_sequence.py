@@ -173,11 +173,10 @@ class SharedHosting(unittest.TestCase):
         return status, json.loads(response).get("error")
 
     def make_dist(self):
-        version = re.search(r"\d+\.\d+\.\d+", subprocess.check_output([hook.OPERATOR, "--version"], text=True))[0]
         checksums = self.clone / "build-dist/checksums"
         checksums.parent.mkdir(parents=True)
         checksums.write_text("".join(hashlib.sha1(pathlib.Path(file).read_bytes()).hexdigest() + "  -\n" for name, file in ARCHIVE.items() if name.endswith("cgi")))
-        with tarfile.open(self.clone / ("build-dist/hookonce-%s-linux-x86_64.tar.gz" % version), "w:gz", compresslevel=1) as archive:
+        with tarfile.open(self.clone / "build-dist/hookonce-linux-x86_64.tar.gz", "w:gz", compresslevel=1) as archive:
             for name, file in {**ARCHIVE, "hookonce/checksums": checksums}.items():
                 member = tarfile.TarInfo(name)
                 member.size = os.path.getsize(file)

@@ -8,9 +8,8 @@ import re
 import health_case
 import hook
 import postgres
+from library_version import VERSION
 
-with open(os.path.join(hook.ROOT, "src/sdk/VERSION")) as version_file:
-    VERSION = version_file.read().strip()
 CURRENT = "node/%s; middleware; signed" % VERSION
 
 
@@ -39,8 +38,7 @@ class Reports(health_case.Case):
                     "CREATE TRIGGER before_write BEFORE INSERT ON hookonce_sinks EXECUTE FUNCTION before_write()" % statement)
 
     def test_version_is_that_of_the_libraries(self):
-        with open(os.path.join(hook.ROOT, "include/outbox/sdk_report.h")) as f:
-            self.assertEqual(re.findall(r'#define SDK_VERSION +"(.*?)"', f.read()), [VERSION])
+        self.assertEqual(self.hookonce("--version").stdout.splitlines()[0], "hookonce " + VERSION)
 
     def test_every_shipped_library_can_be_recognized_as_old(self):
         names = {adapter.library for path in pathlib.Path(hook.TESTS, "lib/apps").glob("sdk_*.py")

@@ -55,6 +55,7 @@ import stack_signer
 from app_databases import MariaDB, MySQL
 from example_apps import checkout, orders
 from forward_case import STRIPE, Forward
+from library_version import VERSION
 from stack_behaviours import STALL, A, Behaviours, Steps, flags
 from stack_case import server, tearDownModule  # noqa: F401
 from stack_crashes import Crashes
@@ -62,7 +63,6 @@ from stack_signer import KEY, SECRET
 from stack_together import OTHER_KEY, Together
 
 EVERYTHING = os.environ.get("STACKS") == "all"
-VERSION = pathlib.Path(hook.ROOT, "src/sdk/VERSION").read_text().strip()
 BODY = checkout("cs")
 signature = functools.partial(stack_signer.signature, BODY)
 WAITING = {"mysql": "SELECT 1 FROM information_schema.processlist WHERE info LIKE '%INSERT%webhook_marks%' AND id <> connection_id()",

@@ -31,7 +31,7 @@ class Package(unittest.TestCase):
     def test_versions(self):
         self.assertEqual(json.loads((SOURCES / "package.json").read_text())["version"], sdk_node.VERSION)
         self.assertIn('"node/%s"' % sdk_node.VERSION, (SOURCES / "protocol.mjs").read_text())
-        self.assertEqual(set(re.findall(r"hookonce-([\d.]+)\.tgz", guides.read("node"))), {sdk_node.VERSION})
+        self.assertEqual(set(re.findall(r"[\w.*-]+\.tgz", guides.read("node"))), {sdk_node.TARBALL.name.replace(sdk_node.VERSION, "*")})
 
     def test_the_archive(self):
         with tarfile.open(sdk_node.TARBALL) as archive:

@@ -16,6 +16,7 @@ import stack_signer
 from app_databases import ALL, SQLite
 from example_apps import GUIDE_URL, checkout, orders
 from forward_case import STRIPE, Forward
+from library_version import VERSION
 from php_apps import guide
 from sdk_php import PdoFunction
 from stack_apps import EXAMPLES, SOURCES
@@ -23,7 +24,6 @@ from stack_case import ONCE
 from stack_signer import KEY, SECRET
 
 SDK = pathlib.Path(hook.ROOT, "src/sdk")
-VERSION = (SDK / "VERSION").read_text().strip()
 
 
 class Sources(unittest.TestCase):

@@ -65,7 +65,7 @@ class Wheel(unittest.TestCase):
     def test_the_version_is_the_sdks(self):
         self.assertIn('\nVERSION = "%s"\n' % VERSION, (SOURCE / "hookonce/forward.py").read_text())
         for guide in "python", "django":
-            self.assertEqual(set(re.findall(r"[\w.-]+\.whl", guides.read(guide))), {WHEEL.name})
+            self.assertEqual(set(re.findall(r"[\w.*-]+\.whl", guides.read(guide))), {WHEEL.name.replace(VERSION, "*")})
 
     def test_the_record_lists_every_file(self):
         with zipfile.ZipFile(WHEEL) as wheel:

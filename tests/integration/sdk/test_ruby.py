@@ -516,5 +516,5 @@ class WithoutRails(Requests, unittest.TestCase):
 
 class Sources(unittest.TestCase):
     def test_the_version(self):
-        for name in "src/sdk/ruby/lib/hookonce/version.rb", "src/doc/apps/rails.md":
-            self.assertEqual(set(re.findall(r"(?:VERSION = '|hookonce-)(\d+\.\d+\.\d+)", pathlib.Path(hook.ROOT, name).read_text())), {sdk_ruby.VERSION})
+        self.assertIn("VERSION = '%s'" % sdk_ruby.VERSION, pathlib.Path(hook.ROOT, "src/sdk/ruby/lib/hookonce/version.rb").read_text())
+        self.assertIn(sdk_ruby.GEM.name.replace(sdk_ruby.VERSION, "*"), guides.read("rails"))

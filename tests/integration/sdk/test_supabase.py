@@ -11,6 +11,7 @@ import sdk_supabase
 import stack_signer
 from app_databases import PostgreSQL
 from example_apps import checkout, orders
+from library_version import VERSION
 from stack_case import server, tearDownModule  # noqa: F401
 from stack_signer import KEY
 
@@ -90,5 +91,5 @@ class AsPrinted(unittest.TestCase):
 
 class Sources(unittest.TestCase):
     def test_the_version(self):
-        with open(hook.ROOT + "/src/sdk/supabase/once.mjs") as source, open(hook.ROOT + "/src/sdk/VERSION") as version:
-            self.assertIn('"supabase/%s;' % version.read().strip(), source.read())
+        with open(hook.ROOT + "/src/sdk/supabase/once.mjs") as source:
+            self.assertIn('"supabase/%s;' % VERSION, source.read())

@@ -15,11 +15,11 @@ import stack_signer
 from app_databases import MariaDB
 from example_apps import checkout
 from forward_case import STRIPE, Forward
+from library_version import VERSION
 from sdk_wordpress import PLUGIN, WordPress
 from stack_case import ONCE, AnyStack, server, tearDownModule  # noqa: F401
 from stack_signer import KEY, SECRET
 
-VERSION = pathlib.Path(hook.ROOT, "src/sdk/VERSION").read_text().strip()
 ARCHIVE = pathlib.Path(hook.BUILD, "sdk/packages/hookonce-wordpress-%s.zip" % VERSION)
 BODY = checkout("cs")
 OTHER_KEY = KEY[::-1]

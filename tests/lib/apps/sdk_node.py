@@ -13,8 +13,8 @@ import hook
 import npm
 import stack_apps
 from app_databases import MariaDB, PostgreSQL, SQLite
+from library_version import VERSION
 
-VERSION = pathlib.Path(hook.ROOT, "src/sdk/VERSION").read_text().strip()
 TARBALL = pathlib.Path(hook.BUILD, "sdk/packages/hookonce-%s.tgz" % VERSION)
 PACKAGES = ("express@5.3.0", "fastify@5.12.10", "stripe@23.4.0", "pg@8.23.1", "postgres@4.3.0", "mysql2@3.27.0", "better-sqlite3@13.2.0",
             "libsql@0.5.29", "@libsql/client@0.18.0", "drizzle-orm@0.45.4", "kysely@0.29.10", "knex@3.3.0", "sequelize@6.37.8", "typeorm@1.1.4",

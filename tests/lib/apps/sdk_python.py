@@ -7,8 +7,8 @@ import conda
 import hook
 import stack_apps
 from app_databases import MariaDB, PostgreSQL, SQLite
+from library_version import VERSION
 
-VERSION = pathlib.Path(hook.ROOT, "src/sdk/VERSION").read_text().strip()
 WHEEL = pathlib.Path(hook.BUILD, "sdk/packages/hookonce-%s-py3-none-any.whl" % VERSION)
 MARKS = "CREATE TABLE webhook_marks (id CHAR(64) NOT NULL PRIMARY KEY, created_at TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP)"
 SQLALCHEMY_LACKS = {"invalid": "SQLAlchemy has no validation before a save", "parallel": "a session must not be used concurrently"}

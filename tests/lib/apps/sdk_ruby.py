@@ -6,8 +6,8 @@ import subprocess
 import hook
 import stack_apps
 from app_databases import MariaDB, PostgreSQL, SQLite
+from library_version import VERSION
 
-VERSION = pathlib.Path(hook.ROOT, "src/sdk/VERSION").read_text().strip()
 GEM = pathlib.Path(hook.BUILD, "sdk/packages/hookonce-%s.gem" % VERSION)
 
 
