@@ -590,9 +590,10 @@ class Case(unittest.TestCase):
                 self.env.pop(name, None)
         return path
 
-    def hookonce(self, *args, code=0, input="", **env):
-        """Runs a command, and checks its exit code unless code is None. The result has .stdout and .stderr as text."""
-        run = subprocess.run([OPERATOR, *args], env={**self.env, **env}, input=input, capture_output=True, encoding="utf-8",
+    def hookonce(self, *args, code=0, input="", wrap=(), **env):
+        """Runs a command, and checks its exit code unless code is None. The result has .stdout and .stderr as text.
+        wrap is a program that starts it, such as strace."""
+        run = subprocess.run([*wrap, OPERATOR, *args], env={**self.env, **env}, input=input, capture_output=True, encoding="utf-8",
                              timeout=PATIENCE)
         if code is not None:
             self.assertEqual(run.returncode, code, run)

@@ -64,7 +64,7 @@ class Retry(ActionCase):
         self.assertEqual(self.cli("retry", "--ignored", "--yes", "--database", self.db.url, "--config", self.conf)[0], "2 requeued\n")
         self.configure("livemode = true")
         self.assertIn("1 requeued", self.do(deed="retry-all", ignored="1", yes="1").texts)
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.db.sql("SELECT event_id FROM ledger_entries ORDER BY 1"), [("connected",), ("context",), ("live",)])
 
     @hook.slow

@@ -284,10 +284,10 @@ class Spool(spool_case.Case):
         for name in ("kim", "joakim"):
             self.send(spool_case.push(name, b'{"to": "%s@example.com"}' % name.encode()))
         self.configure(stripe="")
-        self.command("erase", KIM, "--dry-run", "--unprocessed")
+        self.hookonce("erase", KIM, "--dry-run", "--unprocessed")
         self.assertEqual(len(self.files()), 2)
-        self.assertRegex(self.command("erase", KIM, "--yes", code=1).stdout, "spool +github .* keep: unprocessed")
-        self.assertIn("1 erased\n0 remaining", self.command("erase", KIM, "--yes", "--unprocessed").stdout)
+        self.assertRegex(self.hookonce("erase", KIM, "--yes", code=1).stdout, "spool +github .* keep: unprocessed")
+        self.assertIn("1 erased\n0 remaining", self.hookonce("erase", KIM, "--yes", "--unprocessed").stdout)
         self.assertEqual(len(self.files("bad")), 1)
 
 

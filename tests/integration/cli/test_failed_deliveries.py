@@ -16,7 +16,7 @@ class FailedDeliveries(health_case.Case):
     def test_find_lists_each_once(self):
         rows = self.ok("find", "evt_").splitlines()[1:]
         self.assertEqual(sorted(row.split()[2] for row in rows), ["evt_1", "evt_2", "evt_3", "evt_4"])
-        self.assertEqual(self.run_("find", "evt_", "--json").stderr, "")
+        self.assertEqual(self.hookonce("find", "evt_", "--json", code=None).stderr, "")
         page = dashboard_case.Page(self.ask("about?id=evt_", env=self.env).body.decode())
         self.assertEqual(page.texts.count("evt_2"), 1)
 

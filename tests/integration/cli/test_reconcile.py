@@ -405,16 +405,13 @@ class Incomplete(Case):
         self.stripe = self.api([event(1, "a.b", self.now - 60)])
         self.configure_api(self.stripe)
 
-    def cli(self, *args):
-        return subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
-
     def assertFinding(self, expected):
-        check = self.cli("status", "--check")
+        check = self.hookonce("status", "--check", code=None)
         self.assertEqual((check.returncode, "reconcile_incomplete" in check.stdout), (int(expected), expected), check)
 
     def accept(self):
         for id, in self.db.sql("SELECT id FROM webhook_reviews WHERE resolved_at IS NULL"):
-            self.assertEqual(self.cli("review", "resolve", id, "--note", "checked").returncode, 0)
+            self.assertEqual(self.hookonce("review", "resolve", id, "--note", "checked", code=None).returncode, 0)
 
     def advised(self):
         advice = self.db.one("SELECT detail ->> 'advice' FROM webhook_reviews WHERE resolved_at IS NULL")
@@ -435,7 +432,7 @@ class Incomplete(Case):
         self.stripe.destinations = None
         self.had("c.d", DAY)
         self.run_(code=1)
-        self.assertIn("let api_key read the account's webhooks", self.cli("review").stdout)
+        self.assertIn("let api_key read the account's webhooks", self.hookonce("review", code=None).stdout)
         self.stripe.destinations = [destination(types=["c.d"])]
         self.run_()
         self.assertFinding(False)

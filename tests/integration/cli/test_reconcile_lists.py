@@ -23,8 +23,8 @@ class Case(Shape):
         self.received(self.api.add("first", 2 * DAY), 2 * DAY)
 
     def endpoint(self, more="", key=None):
-        self.configure("[endpoint shop]\npath = /hook\nprovider = %s\nsecret = %s\napi = %s/\napi_key = %s\n%s\n%s\n"
-                       % (self.api.name, SECRET, self.api.url, key or self.api.key, self.api.settings, more))
+        self.write_conf("[endpoint shop]\npath = /hook\nprovider = %s\nsecret = %s\napi = %s/\napi_key = %s\n%s\n%s\n"
+                        % (self.api.name, SECRET, self.api.url, key or self.api.key, self.api.settings, more))
 
     def received(self, event, age):
         self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, received_at, processed_at, outcome)"
@@ -32,7 +32,7 @@ class Case(Shape):
                     % (self.api.name, event[self.api.id], json.dumps(event), time.time() - age + 1))
 
     def reconcile(self, *args, code=0):
-        run = self.operator("reconcile", "shop", *args, env=hook.environment(), timeout=hook.PATIENCE)
+        run = self.hookonce("reconcile", "shop", *args, code=None)
         output = run.stdout + run.stderr
         self.assertEqual(run.returncode, code, output)
         self.assertNotRegex(output, "_4711|" + SECRET)
@@ -208,7 +208,7 @@ class WithSubscriptions(EveryProvider):
         self.api.changed = time.strftime("%F %T +0000 UTC", time.gmtime())
         self.assertIn("add --since 3d --type order.sent", self.reconcile(code=1))
         self.assertApplied([], False)
-        self.assertIn("reconcile_incomplete", self.operator("status", "--check").stdout)
+        self.assertIn("reconcile_incomplete", self.hookonce("status", "--check", code=None).stdout)
         self.reconcile("--since", "3d")
         self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), 0)
         self.assertApplied(["moved"], True)
@@ -226,7 +226,7 @@ class Paddle(WithSubscriptions, Case):
         self.received(self.api.add("purged", 60 * DAY), 60 * DAY)
         self.received(self.api.add("kept", 45 * DAY), 45 * DAY)
         self.api.add("lost", 40 * DAY)
-        self.operator("purge", "--keys", "50d", check=True)
+        self.hookonce("purge", "--keys", "50d")
         self.assertIn("purge may have deleted their keys", self.reconcile("--since", "80d", code=1))
         self.assertApplied(["lost"], True)
 
@@ -249,8 +249,8 @@ class Paddle(WithSubscriptions, Case):
         self.assertApplied(["e0"], True)
 
     def test_config_warns_of_a_sandbox_key(self):
-        self.configure("[endpoint shop]\npath = /hook\nprovider = paddle\nsecret = s\napi_key = pdl_sdbx_apikey_4711\n")
-        run = self.operator("config", check=True)
+        self.write_conf("[endpoint shop]\npath = /hook\nprovider = paddle\nsecret = s\napi_key = pdl_sdbx_apikey_4711\n")
+        run = self.hookonce("config")
         self.assertIn("set api = https://sandbox-api.paddle.com", run.stderr)
         self.assertNotIn("_4711", run.stdout + run.stderr)
 
@@ -285,7 +285,7 @@ class PayPal(WithSubscriptions, Case):
     def test_key_without_client_id(self):
         self.endpoint(key="key_4711")
         self.assertIn("CLIENT_ID:SECRET", self.reconcile(code=3))
-        self.assertIn("CLIENT_ID:SECRET", self.operator("doctor", env=hook.environment()).stdout)
+        self.assertIn("CLIENT_ID:SECRET", self.hookonce("doctor", code=None).stdout)
         self.assertEqual(self.api.requests, [])
 
 
@@ -326,10 +326,10 @@ class GoCardless(EveryProvider, Case):
         body, headers = self.api.delivery(self.api.add("failed", 60))
         hook.cgi(self.env, hook.variables(body, path="/hook", headers=headers), body)
         self.db.sql("ALTER TABLE webhook_inbox DROP CONSTRAINT broken")
-        self.assertIn("hookonce reconcile", self.operator("status", env=hook.environment()).stdout)
+        self.assertIn("hookonce reconcile", self.hookonce("status", code=None).stdout)
         self.reconcile()
         self.assertApplied(["failed"], True)
-        self.assertNotIn("hookonce reconcile", self.operator("status", env=hook.environment()).stdout)
+        self.assertNotIn("hookonce reconcile", self.hookonce("status", code=None).stdout)
 
     def test_partner_app(self):
         self.lose(1)

@@ -21,12 +21,12 @@ class RetentionKeys(Forward):
         return {int(name[4:]): whole == "t" for name, whole in self.db.sql("SELECT event_id, payload <> '{}' FROM webhook_inbox")}
 
     def refusal(self, *command):
-        run = self.operator(*command, env=hook.environment())
+        run = self.hookonce(*command, code=None)
         self.assertNotEqual(run.returncode, 0, run)
         return run.stderr
 
     def test_keys_then_options(self):
-        self.configure("keep_payloads = 90d\nkeep_receipts = 2 years\n" + STRIPE)
+        self.write_conf("keep_payloads = 90d\nkeep_receipts = 2 years\n" + STRIPE)
         self.store(10, 40, 100, 500, 800)
         self.assertIn("2 payloads would be redacted, 1 receipts would be deleted", self.cli("purge", "--dry-run"))
         self.cli("purge")
@@ -37,7 +37,7 @@ class RetentionKeys(Forward):
         self.assertEqual(self.left(), {10: True, 40: False, 100: False})
 
     def test_defaults(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.store(29, 30, 399, 400)
         self.assertEqual(self.cli("purge"), "2 payloads redacted, 1 receipts deleted\n")
         self.assertEqual(self.left(), {29: True, 30: False, 399: False})
@@ -60,35 +60,35 @@ class RetentionKeys(Forward):
                          [("purge --resting 10d --outbox 11d --reviews 12d --answers 13d",)])
 
     def test_another_role_does_not_shorten_them(self):
-        self.configure("keep_payloads = 90d\n" + STRIPE)
+        self.write_conf("keep_payloads = 90d\n" + STRIPE)
         self.store(40, 100)
         self.cli("purge", "--database", self.db.url)
         self.assertEqual(self.left(), {40: True, 100: False})
-        run = self.operator("purge", "--database", self.db.url, "--config", self.conf, env=hook.environment())
+        run = self.hookonce("purge", "--database", self.db.url, "--config", self.conf, code=None)
         self.assertEqual((run.returncode, run.stderr, self.left()), (0, "", {40: True, 100: False}))
 
     def test_database_option_still_needs_no_valid_file(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.store(40)
-        self.configure("nonsense = 1\n" + STRIPE)
-        run = self.operator("purge", "--database", self.db.url, env=hook.environment())
+        self.write_conf("nonsense = 1\n" + STRIPE)
+        run = self.hookonce("purge", "--database", self.db.url, code=None)
         self.assertEqual((run.returncode, self.left()), (0, {40: False}))
         self.assertIn("using the default for each time that no option gives", run.stderr)
 
     def test_an_invalid_file_does_not_shorten_them(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.store(40)
         invalid = "nonsense = 1\nkeep_payloads = 90d\n", "keep_payloads = ninety days\n", "keep_payloads 90d\n", "Keep_Payload = 90d\n"
         misplaced = [STRIPE + key + " = 90d\n" for key in ("keep_payloads", "keep-payloads", "keep payloads")]
         for text in *(top + STRIPE for top in invalid), *misplaced:
-            self.configure(text)
+            self.write_conf(text)
             for options in (), ("--database", self.db.url):
-                run = self.operator("purge", *options, env=hook.environment())
+                run = self.hookonce("purge", *options, code=None)
                 self.assertEqual((run.returncode, self.left()), (3, {40: True}), run)
                 self.assertRegex(run.stderr, "above the first section" if text in misplaced else r":\d+: ")
 
     def test_each_site_has_its_own(self):
-        self.configure("keep_payloads = 90d\n" + STRIPE)
+        self.write_conf("keep_payloads = 90d\n" + STRIPE)
         self.store(40, 100)
         site = pathlib.Path(self.dir, "sites", "shop.conf")
         site.parent.mkdir(0o755)
@@ -98,33 +98,33 @@ class RetentionKeys(Forward):
         self.assertEqual(self.left(), {40: True, 100: False})
 
     def test_health_check_follows_the_key(self):
-        self.configure("keep_payloads = 90d\n" + STRIPE)
+        self.write_conf("keep_payloads = 90d\n" + STRIPE)
         self.store(40)
         for _ in range(2):
-            self.assertNotIn("purge_overdue", self.operator("status", "--json", env=hook.environment()).stdout)
+            self.assertNotIn("purge_overdue", self.hookonce("status", "--json", code=None).stdout)
             self.cli("purge")
         self.store(100)
-        self.assertIn("purge_overdue", self.operator("status", "--json", env=hook.environment()).stdout)
+        self.assertIn("purge_overdue", self.hookonce("status", "--json", code=None).stdout)
 
     def test_bad_values(self):
         for line, words in (("keep_payloads = 30", "must be forever, or a time"), ("keep_payloads = 101 years", "must be forever, or a time"),
                             ("keep_reviews = off", "must be forever, or a time"), ("keep_messages = 0d", "must be forever, or a time"),
                             ("keep_receipts = 29d", "must be a time from 30d"),
                             ("keep_payloads = forever\nkeep_receipts = 400d", "is longer than keep_receipts (400d)")):
-            self.configure(line + "\n" + STRIPE)
+            self.write_conf(line + "\n" + STRIPE)
             self.assertIn("%s %s" % (line.split()[0], words), self.refusal("config"))
 
     def test_bare_m_is_ambiguous(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.store(500)
         for key, value in zip(KEYS, ("6m", "6M", "6 m", "1y 6m", "6m 1d", '"6m"')):
-            self.configure("%s = %s\n%s" % (key, value, STRIPE))
+            self.write_conf("%s = %s\n%s" % (key, value, STRIPE))
             for options in (), ("--database", self.db.url, "--payload", "1d", "--keys", "30d"):
                 self.assertIn(key + " has the ambiguous unit m: write 6 months or 6 minutes", self.refusal("purge", *options))
         self.assertEqual(self.left(), {500: True})
 
     def test_minutes(self):
-        self.configure("keep_reviews = 90 minutes\n" + STRIPE)
+        self.write_conf("keep_reviews = 90 minutes\n" + STRIPE)
         self.assertIn("keep_reviews = 1h 30min\n", self.cli("config"))
         self.store(1)
         self.cli("purge", "--payload", "6m")
@@ -132,10 +132,10 @@ class RetentionKeys(Forward):
 
     @hook.long
     def test_forever_months_and_years(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.store(170, 190, 2500, 2600)
         for keys, value, left in ((KEYS, "Forever", 4), (KEYS[:1], "forever", 4), (KEYS, "100 years", 4), (KEYS[:1], "7y", 3), (KEYS, "6 months", 1)):
-            self.configure("".join("%s = %s\n" % (key, value) for key in keys) + STRIPE)
+            self.write_conf("".join("%s = %s\n" % (key, value) for key in keys) + STRIPE)
             self.assertIn("0 payloads would be redacted, %d receipts" % (len(self.left()) - left), self.cli("purge", "--dry-run"))
             self.cli("purge")
             self.assertEqual(list(self.left().values()), [True] * left, value)
@@ -145,7 +145,7 @@ class RetentionKeys(Forward):
         self.assertEqual(self.hookonce("purge", "--database", self.db.url, "--payload", "30d", "--keys", "400d", HOOKONCE_CONF=hook.NOWHERE).stderr, "")
 
     def test_option_that_contradicts_a_key(self):
-        self.configure("keep_payloads = 90d\nkeep_receipts = 600d\n" + STRIPE)
+        self.write_conf("keep_payloads = 90d\nkeep_receipts = 600d\n" + STRIPE)
         self.store(100)
         self.assertIn("--keys must be at least keep_payloads", self.refusal("purge", "--keys", "60d"))
         self.cli("purge", "--payload", "500d")

@@ -6,8 +6,7 @@ import health_case
 
 class UnusedOptions(health_case.Case):
     def ignored(self, provider, *args):
-        run = self.run_(*args, "--provider", provider, "--secret", "s" * 32, "--id", "a", "--type", "b", "/dev/null")
-        self.assertEqual(run.returncode, 0, run)
+        run = self.hookonce(*args, "--provider", provider, "--secret", "s" * 32, "--id", "a", "--type", "b", "/dev/null")
         return re.findall(r"--(\w+) is ignored", run.stderr)
 
     def test_sign(self):

@@ -33,7 +33,7 @@ class SynchronousStandby(health_case.Case):
 
     def seen_by(self, url):
         self.configure(database=url)
-        return [(f["code"], f["severity"], f["error"]) for f in json.loads(self.run_("status", "--json").stdout)["findings"]]
+        return [(f["code"], f["severity"], f["error"]) for f in json.loads(self.hookonce("status", "--json", code=None).stdout)["findings"]]
 
     def assertReported(self, client, privileged, unprivileged):
         """The severities for a superuser and for the roles of db/roles.sql. None: no finding."""

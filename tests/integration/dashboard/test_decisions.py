@@ -45,7 +45,7 @@ class Decisions(ActionCase):
         self.cli("reconcile", "shop", "--since", "1h", code=1)
         self.cli("outbox", "pause", "crm")
         self.db.sql("UPDATE webhook_inbox SET available_at = now() WHERE event_type = 'fails'")
-        self.cli("worker", "--drain", "--max-attempts", "2")
+        self.drain_queue("--max-attempts", "2")
         for _ in range(4):
             self.cli("dispatch", "--drain", "--max-attempts", "4")
             self.db.sql("UPDATE outbox SET created_at = now() - interval '4 days' WHERE sink = 'app'")

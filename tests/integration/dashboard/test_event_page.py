@@ -69,7 +69,7 @@ class EventPage(Case):
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
         self.db.sql("DELETE FROM outbox; DELETE FROM ledger_entries")
         self.assertIn("No worker is running, so it waits for one.", self.do(note="x", **self.buttons("event?id=evt_1")["Replay event"]).texts)
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.db.count("ledger_entries"), 1)
 
     @hook.long
@@ -154,7 +154,7 @@ class Words(Case):
     def test_only_a_site_without_cron_is_told_that_nothing_runs(self):
         self.forward("evt_1", status=500, options=["--max-attempts", "1"])
         self.dead_events("a")
-        self.cli("worker", "--drain")
+        self.drain_queue()
 
         def told():
             return ["".join(self.cli("retry", "evt_1", "--dry-run")), "".join(self.cli("retry", "a", "--dry-run")), self.cli("status")[0],

@@ -2,7 +2,6 @@
 import glob
 import os
 import pwd
-import subprocess
 
 import hook
 from dashboard_case import Program
@@ -32,21 +31,18 @@ class OldSchema(Program):
         self.write("database = %s\npage_operators = anna\n[endpoint shop]\npath = /webhooks/shop\nprovider = stripe\nsecret = whsec_x\n"
                    "api_key = sk_test_x\napi = http://127.0.0.1:%d\nforward = http://127.0.0.1:%d/\n" % (self.old.url, *[hook.free_port()] * 2))
 
-    def hookonce(self, line):
-        return subprocess.run([hook.OPERATOR, *line.split()], env=hook.environment(HOOKONCE_CONF=self.conf), input="{}",
-                              capture_output=True, text=True, timeout=hook.PATIENCE)
-
     @hook.slow
     def test_commands(self):
         for line in COMMANDS:
-            got = self.hookonce(line)
+            got = self.hookonce(*line.split(), code=None, input="{}", HOOKONCE_CONF=self.conf)
             self.assertEqual(got.returncode, 4, (line, got.stderr))
             self.assertIn(BROWSER_ADVICE if line == "page" else "hookonce migrate", got.stderr, line)
 
     def test_setup_migrates(self):
-        got = self.hookonce("setup --yes --endpoint shop --server none --user " + pwd.getpwuid(os.geteuid()).pw_name)
+        got = self.hookonce("setup", "--yes", "--endpoint", "shop", "--server", "none", "--user", pwd.getpwuid(os.geteuid()).pw_name,
+                            code=None, HOOKONCE_CONF=self.conf)
         self.assertEqual(got.returncode, 0, got.stderr)
-        self.assertEqual(self.hookonce("list").returncode, 0)
+        self.assertEqual(self.hookonce("list", code=None, HOOKONCE_CONF=self.conf).returncode, 0)
 
     @hook.slow
     def test_dashboard(self):

@@ -141,7 +141,7 @@ class Warnings(ActionCase):
         out, err = self.cli("retry", "--ignored", "a", "--yes")
         self.assertEqual(out, "1 requeued\n")
         self.assertRegex(err, "1 of endpoint shop never had a forward, and will not be sent.*hookonce forward NAME")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.db.count("outbox"), 0)
         self.assertIn("1 queued", self.cli("forward", "app", "--since", "1d", "--yes")[0])
         self.assertNotIn("never had", self.cli("retry", "--ignored", "a", "--dry-run")[1])

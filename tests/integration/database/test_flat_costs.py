@@ -1,6 +1,5 @@
 """Costs that must not grow with the history: purge, queues beside an open snapshot, payload writes, status."""
 import json
-import subprocess
 import time
 
 import dispatch_case
@@ -22,11 +21,6 @@ class Costs(dispatch_case.Dispatch):
         self.configure()
         self.tables = [name for name, in self.db.sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'")]
         self.db.sql(";".join("ALTER TABLE %s SET (autovacuum_enabled = off)" % name for name in self.tables))
-
-    def run_(self, *args):
-        done = subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return done.stdout
 
     def reads(self, table):
         """Rows and index entries read so far. A backend reports them when it exits."""
@@ -51,7 +45,7 @@ class Costs(dispatch_case.Dispatch):
         self.db.sql("INSERT INTO webhook_answers VALUES (%s, 'billing', 'p', 400, 'x', 1, %s)" % (OLD, OLD))
         versions = []
         for _ in range(2):
-            self.run_("purge", "--payload", "30d", "--outbox", "30d", "--reviews", "30d", "--dead", "30d", "--blocks", "1")
+            self.hookonce("purge", "--payload", "30d", "--outbox", "30d", "--reviews", "30d", "--dead", "30d", "--blocks", "1")
             versions.append({name: self.db.one("SELECT md5(array_agg((ctid, xmin, xmax) ORDER BY ctid)::text) FROM " + name)
                              for name in self.tables})
         self.assertEqual(versions[0], versions[1])
@@ -66,11 +60,11 @@ class Costs(dispatch_case.Dispatch):
         for published_at in (OLD, "now()", "'infinity'"):
             self.db.sql(MESSAGES % (published_at, 3000))
         self.db.sql("UPDATE outbox SET delivered_to = '{out}' WHERE isfinite(published_at)")
-        self.assertRegex(self.run_("purge", "--outbox", "30d"), "(?s)^3000 messages .*3000 payloads redacted")
+        self.assertRegex(self.hookonce("purge", "--outbox", "30d").stdout, "(?s)^3000 messages .*3000 payloads redacted")
         self.db.sql("VACUUM ANALYZE")
         self.db.flush_statistics()
         before = self.reads("webhook_inbox") + self.reads("outbox")
-        self.run_("purge", "--outbox", "30d")
+        self.hookonce("purge", "--outbox", "30d")
         self.assertLess(self.reads("webhook_inbox") + self.reads("outbox") - before, 1000)
 
     @hook.long
@@ -81,7 +75,7 @@ class Costs(dispatch_case.Dispatch):
         self.db.flush_statistics()
         fetched = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE relname = 'outbox'"
         before = int(self.db.one(fetched))
-        causes = subprocess.run([hook.OPERATOR, "causes", "--json"], env=self.env, capture_output=True, text=True).stdout
+        causes = self.hookonce("causes", "--json", code=None).stdout
         self.db.flush_statistics()
         self.assertLess(int(self.db.one(fetched)) - before, 10000)
         self.assertEqual([(f["count"], f["error"]) for f in json.loads(causes) if f["code"] == "messages_unrouted"],
@@ -93,7 +87,7 @@ class Costs(dispatch_case.Dispatch):
         add_receipts(self.db, 2000, "a.b")
         self.hold_snapshot()
         began = time.monotonic()
-        self.run_("worker", "--drain", "--batch", "4")
+        self.drain_queue("--batch", "4")
         self.assertLess(self.reads("webhook_inbox") / 2000, 20 + 2 * (time.monotonic() - began))
         self.assertEqual(processed(self.db), 2000)
 
@@ -103,7 +97,7 @@ class Costs(dispatch_case.Dispatch):
         self.db.sql(MESSAGES % ("NULL", 2000))
         self.hold_snapshot()
         began = time.monotonic()
-        self.assertEqual(self.run_("dispatch", "--drain", "--batch", "4").count("\n"), 2000)
+        self.assertEqual(self.hookonce("dispatch", "--drain", "--batch", "4").stdout.count("\n"), 2000)
         self.assertLess(self.reads("hookonce_queue") / 2000, 60 + 5 * (time.monotonic() - began))
 
     def test_late_commits(self):
@@ -139,7 +133,7 @@ class Costs(dispatch_case.Dispatch):
     def test_worker_passes_locked_receipts(self):
         add_receipts(self.db, 1000, "a.b")
         self.db.sql("BEGIN; SELECT FROM webhook_inbox WHERE event_id <> 'evt_1000' FOR UPDATE")
-        self.run_("worker", "--drain")
+        self.drain_queue()
         self.db.sql("COMMIT")
         self.assertEqual(processed(self.db), 1)
 
@@ -151,7 +145,7 @@ class Costs(dispatch_case.Dispatch):
         self.assertEqual(toast, 0)  # mode sync keeps it in the row
         self.hold_snapshot()
         self.db.sql(RECEIPTS % (payload, "NULL", 100))
-        self.run_("worker", "--drain")
+        self.drain_queue()
         self.assertLess(sum(map(int, self.db.sql(sizes)[0])) - once, 1.7 * once)
         self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NOT NULL AND padding IS NULL AND payload = " + payload), 200)
 
@@ -164,7 +158,7 @@ class Costs(dispatch_case.Dispatch):
                     " ORDER BY at; ANALYZE webhook_answers")
 
         def verdicts():
-            status = json.loads(self.run_("status", "--json"))
+            status = json.loads(self.hookonce("status", "--json").stdout)
             return ([(e["name"], e["usual"], e["silent"]) for e in status["endpoints"]],
                     [(f["code"], f["subject"]) for f in status["findings"]])
 

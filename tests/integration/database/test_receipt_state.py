@@ -16,7 +16,7 @@ OTHER = b'{"shop": 1}'
 class Receipts(Forward):
     def setUp(self):
         super().setUp()
-        self.configure(HOOKS)
+        self.write_conf(HOOKS)
 
     def post(self, name, body):
         signature = hmac.new(hook.SECRET.encode(), body, hashlib.sha256).hexdigest()
@@ -42,7 +42,7 @@ class EmptyBody(Receipts):
         self.assertEqual(self.redacted(), [False, False])
         self.cli("retry", "--ignored", "--since", "1d", "--yes")
         self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL"), 2)
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.purge()
         self.assertEqual(self.redacted(), [True, True])
         self.assertEqual([self.post("empty", b"{}"), self.post("full", OTHER)], ["duplicate"] * 2)
@@ -52,14 +52,14 @@ class EmptyBody(Receipts):
         self.post("purged", b"{}")
         self.purge()
         self.post_both()
-        self.configure(HOOKS + "forward = %s\n" % self.app.url)
+        self.write_conf(HOOKS + "forward = %s\n" % self.app.url)
         self.assertRegex(self.cli("forward", "hooks", "--since", "1d", "--yes"), r"1 .*purged or erased")
         self.assertEqual({request.headers["Hookonce-Event-Id"]: json.loads(request.body) for request in self.dispatch()},
                          {"empty": {}, "full": {"shop": 1}})
 
     def test_is_compared_like_any_body(self):
         """A forward keeps the raw bytes beside the payload, which does not make {} a lossy payload."""
-        self.configure(HOOKS + "forward = %s\n" % self.app.url)
+        self.write_conf(HOOKS + "forward = %s\n" % self.app.url)
         self.post_both()
         self.post("full", b"{}")
         self.dispatch()
@@ -86,11 +86,11 @@ class Parked(Receipts):
         self.cli("retry", "a", "--yes")
         self.assertEqual(self.state(), ("waiting", "f", "no shop"))
         self.fail_with("RAISE 'broken'")
-        self.cli("worker", "--drain", "--max-attempts", "1")
+        self.drain_queue("--max-attempts", "1")
         self.assertEqual(self.state(), ("resting", "f", "no shop"))
         self.park("no order")
         self.cli("retry", "a", "--yes")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.state(), ("resting", "t", "no order"))
         self.cli("skip", "a", "--note", "x", "--yes")
         self.assertEqual(self.state(), ("ignored", "f", "no order"))

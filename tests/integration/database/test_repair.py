@@ -37,8 +37,7 @@ def dump(db, *options):
 
 class Case(hook.Case):
     def call(self, *args, code=0):
-        done = subprocess.run([hook.OPERATOR, *args], env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        done = self.hookonce(*args, code=code)
         return done.stdout + done.stderr
 
     def new_database(self, migrate=True):
@@ -47,7 +46,7 @@ class Case(hook.Case):
         self.env = hook.environment(self.db)
 
     def doctor(self):
-        return subprocess.run([hook.OPERATOR, "doctor"], env=self.env, capture_output=True, text=True).stdout
+        return self.hookonce("doctor", code=None).stdout
 
     def pay(self, name, word="processed"):
         self.assertAnswer(self.cgi(hook.paid("evt_" + name, "in_" + name)), 200, word)
@@ -252,7 +251,7 @@ class Remains(Case):
                 self.new_database()
                 self.db.sql(damage)
                 for command in ("status", "doctor"):
-                    done = subprocess.run([hook.OPERATOR, command], env=self.env, capture_output=True, text=True)
+                    done = self.hookonce(command, code=None)
                     self.assertIn("hookonce migrate", done.stdout + done.stderr, command)
                 answer = self.cgi(hook.paid("evt_1", "in_1"))
                 self.assertIn(answer.word, ["processed"] if stores else ["schema_missing", "schema_too_old"], answer)

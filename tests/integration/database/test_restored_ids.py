@@ -13,7 +13,7 @@ class Restored(Forward):
 
     def setUp(self):
         super().setUp()
-        self.configure(STRIPE + self.sink("crm", "secret = whsec_" + "A" * 32))
+        self.write_conf(STRIPE + self.sink("crm", "secret = whsec_" + "A" * 32))
         self.write(self.db.url)
 
     def write(self, url):

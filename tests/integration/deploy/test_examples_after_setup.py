@@ -43,15 +43,10 @@ class ExamplesAfterSetup(hook.Case):
     def url(self, name, role="postgres"):
         return "host=%s dbname=%s user=%s" % (self.host, name, role)
 
-    def hookonce(self, *args):
-        run = subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, 0, run)
-        return run.stdout
-
     def set_up(self):
         """The role is hookonce, as by default. The system user is one that exists."""
         return self.hookonce("setup", "--yes", "--config", self.env["HOOKONCE_CONF"], "--user", "www-data", "--server", "none",
-                             "--secret", "env:SECRET", "--database", self.url(self.shop, "hookonce"))
+                             "--secret", "env:SECRET", "--database", self.url(self.shop, "hookonce")).stdout
 
     def load(self, file):
         """Only the way to the database differs from the header."""
@@ -63,10 +58,10 @@ class ExamplesAfterSetup(hook.Case):
 
     def process(self, schema, provider, kind):
         """A worker runs the handler with the privileges of the role hookonce."""
-        payload = self.hookonce("trigger", "--print", provider, kind)
+        payload = self.hookonce("trigger", "--print", provider, kind).stdout
         hook.psql(self.url(self.shop), "INSERT INTO %s.webhook_inbox (provider, endpoint, event_id, event_type, payload) "
                   "VALUES ('%s', '%s', '%s', '%s', $json$%s$json$)" % (schema, provider, provider, kind, kind, payload))
-        self.hookonce("worker", "--drain")
+        self.drain_queue()
 
     def check_all(self, schema):
         """Each example gets its own copy of the database that setup has left."""

@@ -59,7 +59,7 @@ class Setup(hook.Case):
         for name, secret in ("google-pubsub", "push@books.iam.gserviceaccount.com"), ("plaid", "a-client:a-secret"):
             self.env["SECRET"] = secret
             self.assertIn("the secret is", self.setup("--provider", name, "--secret", "env:SECRET"))
-        printed = subprocess.run([hook.OPERATOR, "config", "--config", self.conf], env=self.env, capture_output=True, text=True, check=True).stdout
+        printed = self.hookonce("config", "--config", self.conf).stdout
         self.assertIn("\nclaim = email {secret}\n", printed)
         self.assertIn("\npublic_keys = plaid\n", printed)
 

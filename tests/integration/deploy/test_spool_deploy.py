@@ -85,7 +85,7 @@ class Outage(spool_case.Case):
             self.replay_until(spooled * part)
             self.kill(self.web.responders())
         self.replay_until(0)
-        self.command("worker", "--drain", "--database", self.db.url)
+        self.drain_queue("--database", self.db.url)
         acknowledged = {event_id for event_id, status in self.responses.items() if status == 200}
         effects = self.effects()
         print("%d sent, %d acknowledged, %d spooled, %d applied; %d kills during the outage, %d during replay"
@@ -119,7 +119,7 @@ class Packaging(spool_case.Case):
             self.assertEqual(responder.stop(), [0])
         self.configure(spool=spool)
         for unit in (systemd_units.WORKER, systemd_units.TIMED[0]):
-            self.command("worker", "--drain", wrap=under(unit))
+            self.drain_queue(wrap=under(unit))
         self.assertEqual(self.effects(), ["g1"])
 
     def test_purge_spares_deliveries(self):

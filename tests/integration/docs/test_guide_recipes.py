@@ -3,7 +3,6 @@ import http.client
 import json
 import os
 import pathlib
-import subprocess
 import tempfile
 import unittest
 
@@ -32,7 +31,7 @@ class Transform(hook.Case):
         conf.touch(0o600)
         conf.write_text("database = %s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n" % (self.db.url, hook.PATH, hook.SECRET)
                         + sink.replace("http://127.0.0.1:3000", shop.url).replace("file:/etc/hookonce.shop.secret", receiver.KEY))
-        subprocess.run([hook.OPERATOR, "dispatch", "--drain", "--config", conf], env=self.env, check=True, timeout=hook.PATIENCE)
+        self.hookonce("dispatch", "--drain", "--config", conf)
         (request,) = shop.requests
         self.assertEqual((request.path, request.signed_well()), ("/orders/paid", True))
         self.assertEqual({**json.loads(request.body), "timestamp": None}, {**json.loads(shown), "timestamp": None})

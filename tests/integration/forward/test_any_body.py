@@ -106,7 +106,7 @@ class Case(app_stores.Case):
     def spooling(self, keys):
         """Starts a responder whose database is down."""
         text = "spool = %s/spool\n%s%s" % (self.dir, ENDPOINT, keys)
-        self.configure(text)
+        self.write_conf(text)
         self.r = self.responder(HOOKONCE_CONF=self.file("down.conf", "database = host=%s\n%s" % (hook.NOWHERE, text)))
 
 
@@ -133,7 +133,7 @@ class Rule(Case):
                 (BY_HEADERS, {"HTTP_X_ID": None, "HTTP_X_TYPE": None}, "ignored"),
                 (BY_HEADERS, {"HTTP_X_SIG": "0" * 64}, "signature_mismatch")):
             self.db.empty("webhook_inbox")
-            self.configure(ENDPOINT + keys)
+            self.write_conf(ENDPOINT + keys)
             answer = hook.cgi(self.env, *request(b"text", **headers))
             self.assertEqual((answer.word, self.db.count("webhook_inbox")), (word, int(word == "ignored")), (keys, headers))
 
@@ -166,10 +166,10 @@ class Rule(Case):
 class Paths(Case):
     def test_cgi_worker_replay_and_resend(self):
         self.db.sql(EFFECTS)
-        self.configure(ENDPOINT + self.forwarding(BY_HEADERS + "mode = async\n"))
+        self.write_conf(ENDPOINT + self.forwarding(BY_HEADERS + "mode = async\n"))
         self.deliver_all("accepted", lambda *sent: hook.cgi(self.env, *sent))
         for times in 1, 2:
-            self.cli("worker", "--drain")
+            self.drain_queue()
             self.assertHandled(times)
             self.assertForwarded(self.forwarded())
             self.cli("replay", "--yes", *BODIES)
@@ -179,7 +179,7 @@ class Paths(Case):
         self.begin(self.forwarding(BY_HEADERS + "mode = auto\n"))
         answers = self.r.answers([request(body, kind, name) for name, (body, kind, _) in BODIES.items()] * 2)
         self.assertEqual({answer.status for answer in answers}, {200})
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertHandled()
         self.assertForwarded(self.forwarded())
 
@@ -189,7 +189,7 @@ class Paths(Case):
         self.deliver_all("accepted")
         self.db.sql("ALTER TABLE effects DROP CONSTRAINT broken")
         self.cli("retry", "--yes", *BODIES)
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertHandled()
 
     def test_spool(self):
@@ -197,14 +197,14 @@ class Paths(Case):
         self.spooling(self.forwarding())
         self.deliver_all("spooled")
         self.r.stop()
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertHandled()
         self.assertForwarded(self.forwarded())
 
     def test_backfill_and_send_event(self):
         self.begin(BY_HEADERS + "context = off\n")
         self.deliver_all("ignored")
-        self.configure(ENDPOINT + self.forwarding())
+        self.write_conf(ENDPOINT + self.forwarding())
         self.cli("forward", "app", "--since", "1h", "--yes")
         self.assertForwarded(self.forwarded())
         for name in BODIES:
@@ -231,7 +231,7 @@ class Paths(Case):
             self.word(body)
         self.assertEqual(self.db.sql("SELECT encode(raw_body, 'hex'), deliveries FROM webhook_variants ORDER BY id"), [("ff", "1"), ("fe", "2")])
         self.cli("variants", "apply", self.db.one("SELECT min(id) FROM webhook_variants"), "--yes", "--force")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertCountEqual(self.rows("TABLE effects"), [{"data": ""}, payload_of(b"\xff", None, "\ufffd")])
 
     def test_shown_safely(self):
@@ -260,7 +260,7 @@ class Paths(Case):
         self.assertEqual(self.db.count("webhook_reviews"), 0)
 
     def test_send_and_sign_files(self):
-        self.configure(ENDPOINT + BY_HEADERS)
+        self.write_conf(ENDPOINT + BY_HEADERS)
         path = pathlib.Path(self.dir, "body")
         for name, kind in ("text", "text/plain; charset=utf-8"), ("empty", "text/plain; charset=utf-8"), ("utf16", "application/xml"), \
                           ("binary", "application/octet-stream"):
@@ -268,7 +268,7 @@ class Paths(Case):
             path.write_bytes(body)
             self.cli("send", "--url", self.app.url, "--id", name, "--type", "t", str(path))
             self.assertForwarded(self.app.requests[-1:], {name: (body, kind, None)})
-            signed = self.operator("sign", str(path))
+            signed = self.hookonce("sign", str(path), code=None)
             self.assertEqual((mac(SECRET, body).hex() in signed.stdout, signed.stderr), (True, ""))
 
     def test_unwrapped_pubsub(self):
@@ -276,7 +276,7 @@ class Paths(Case):
         token = {"HTTP_AUTHORIZATION": "Bearer " + app_stores.google_token("google-pubsub"), "CONTENT_TYPE": None}
         for body, message_id in (b"hello", "11"), (b"\xff\0", "12"), (b"", "13"), (b"without metadata", None):
             for word in "accepted", "duplicate":
-                self.assertAnswer(self.send(responder, "/webhooks/google-pubsub", body, {**token, "HTTP_X_GOOG_PUBSUB_MESSAGE_ID": message_id}), 200, word)
+                self.assertAnswer(responder.post("/webhooks/google-pubsub", body, {**token, "HTTP_X_GOOG_PUBSUB_MESSAGE_ID": message_id}), 200, word)
         self.assertCountEqual([(call.body, call.headers["Content-Type"], call.headers["X-Goog-Pubsub-Message-Id"]) for call in self.dispatch()],
                               [(b"hello", None, "11"), (b"\xff\0", None, "12"), (b"", None, "13"), (b"without metadata", None, None)])
 

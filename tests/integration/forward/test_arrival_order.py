@@ -50,7 +50,7 @@ class Latest(Case):
         restore = self.spool("older", keys=["latest = on"])
         self.deliver(event("newer"))
         restore()
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual((self.received(), self.forwards("skipped_at IS NOT NULL")), (["newer"], ["older"]))
 
     @hook.slow
@@ -59,7 +59,7 @@ class Latest(Case):
         self.deliver(event("3"))
         self.dispatch()
         restore()
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual((self.received(), self.forwards("skipped_at IS NOT NULL")), (["3"], ["1", "2"]))
 
     @hook.slow
@@ -67,7 +67,7 @@ class Latest(Case):
         self.forward("latest = on")
         self.deliver(event("1"))
         self.spool("2", "3", keys=["latest = on"])()
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.received(), ["3"])
 
     @hook.slow
@@ -108,7 +108,7 @@ class Latest(Case):
     @hook.slow
     def test_variant_from_before_the_sink(self):
         """Without a sink, the variant's request was not stored."""
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(event("a"), "ignored")
         self.deliver(event("a", "order.refunded"), "duplicate")
         self.deliver(event("b"), "ignored")
@@ -168,12 +168,12 @@ class Order(Case):
         for name in "34":
             self.deliver(event(name))
         restore()
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.received(), list("1234"))
 
     @hook.slow
     def test_backfill(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(event("1"), "ignored")
         self.forward("order = all")
         self.deliver(event("2"))

@@ -10,9 +10,7 @@ class Backfill(Forward):
                     " now() - interval '1 hour' + n * interval '1 ms' FROM generate_series(0, %d) AS n; ANALYZE webhook_inbox" % (count - 1))
 
     def backfill(self, *options):
-        run = self.operator("forward", "app", "--since", "1d", *options, env=hook.environment(), timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, 0, run)
-        return run
+        return self.hookonce("forward", "app", "--since", "1d", *options)
 
     @hook.slow
     def test_many_events(self):

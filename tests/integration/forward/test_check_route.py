@@ -22,7 +22,7 @@ class CheckRoute(Forward):
         self.effects = os.path.join(hook._scratch, self.db.name + ".effects")
 
     def command(self, *args):
-        return self.operator("check-route", *args, env=hook.environment(), timeout=hook.PATIENCE)
+        return self.hookonce("check-route", *args, code=None)
 
     def check(self, route, *what, count=True):
         """Returns the lines that are not ok, as {check: line}."""
@@ -444,10 +444,10 @@ class EveryProvider(every_sender.Case, Forward):
             responder = self.start("".join("%s\nforward = %s/%s\n" % (sender.section, self.app.url, sender.name) for sender in senders))
             for sender in senders:
                 variables, body = sender.sign(json.dumps(sender.sample).replace("{tag}", "one").encode(), "one")
-                self.assertLess(self.send(responder, "/webhooks/" + sender.name, body, variables).status, 300, sender.name)
+                self.assertLess(responder.post("/webhooks/" + sender.name, body, variables).status, 300, sender.name)
                 event_id = self.db.one("SELECT min(event_id) FROM webhook_inbox WHERE endpoint = '%s'" % sender.name)
                 self.app.requests.clear()
-                self.operator("check-route", "--event", event_id, "--sink", sender.name, "--yes", env=hook.environment(), timeout=hook.PATIENCE)
+                self.hookonce("check-route", "--event", event_id, "--sink", sender.name, "--yes", code=None)
                 bad, good = self.app.requests[0], self.app.requests[-1]
                 if self.post(responder, sender, bad).status < 300:
                     accepted.append(sender.name)

@@ -34,7 +34,7 @@ class Delay(Case):
         self.db.place()
         self.assertRegex(self.cli("list"), r"(?m)^3 .* blocked by an earlier event\n2 .* blocked by an earlier event\n1 .* delayed for")
         for command, advice in (["skip"], "see hookonce forward skip"), (["forward", "skip"], "not the event's"):
-            run = self.operator(*command, "2", "--yes", "--note", "a test", env=hook.environment())
+            run = self.hookonce(*command, "2", "--yes", "--note", "a test", code=None)
             self.assertEqual((run.returncode, advice in run.stderr), (1, True), run)
         self.cli("forward", "retry", "--forward", "app", "--state", "pending,blocked", "--yes")
         self.assertEqual(self.sent(), ["1", "2", "3"])
@@ -46,7 +46,7 @@ class Delay(Case):
 
     @hook.slow
     def test_only_its_own_forward(self):
-        self.configure(STRIPE + "forward = slow\nforward = app\n" + self.sink("slow", "delay = 1h") + self.sink("app"))
+        self.write_conf(STRIPE + "forward = slow\nforward = app\n" + self.sink("slow", "delay = 1h") + self.sink("app"))
         self.deliver(event("1"))
         self.assertEqual([request.path for request in self.dispatch()], ["/app"])
 
@@ -77,7 +77,7 @@ class Delay(Case):
 
     @hook.slow
     def test_backfill(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(event("1"), "ignored")
         simulated_time.age(self.db, 2 * HOUR)
         self.forward("delay = 1h")
@@ -87,7 +87,7 @@ class Delay(Case):
     @hook.slow
     def test_age_counts_from_the_end_of_the_delay(self):
         def ages():
-            return {float(age) for age in re.findall(r"(?m)^hookonce_(?:sink_)?unsent_seconds\S* (\S+)$", self.operator("status", "--prometheus").stdout)}
+            return {float(age) for age in re.findall(r"(?m)^hookonce_(?:sink_)?unsent_seconds\S* (\S+)$", self.hookonce("status", "--prometheus", code=None).stdout)}
 
         self.forward("delay = 2d", "order = body:thing")
         self.deliver(event("first"))
@@ -95,10 +95,10 @@ class Delay(Case):
         for name in "12":
             self.deliver(event(name, thing=1))
         self.assertEqual(self.sent_after(47 * HOUR), [])
-        self.assertEqual(self.operator("status", "--check").returncode, 0, self.operator("causes").stdout)
+        self.assertEqual(self.hookonce("status", "--check", code=None).returncode, 0, self.hookonce("causes", code=None).stdout)
         self.assertEqual(ages(), {0})
         simulated_time.age(self.db, 2 * HOUR)
-        self.assertIn("messages_overdue", self.operator("status", "--json").stdout)
+        self.assertIn("messages_overdue", self.hookonce("status", "--json", code=None).stdout)
         self.assertTrue(HOUR <= max(ages()) < 2 * HOUR, ages())
 
 

@@ -43,7 +43,7 @@ class Case(forward_case.Forward):
 
     def causes(self):
         """Returns the event ids of each cause of failed forwards."""
-        run = self.operator("causes", "--json", env=hook.environment(), timeout=hook.PATIENCE)
+        run = self.hookonce("causes", "--json", code=None)
         keys = [finding["cause"] for finding in json.loads(run.stdout) if finding.get("cause")]
         return sorted(sorted(e["event_id"] for e in json.loads(self.cli("list", "--json", "--cause", key))) for key in keys)
 
@@ -79,22 +79,22 @@ class Responses(Case):
         self.assertRegex(self.fail_with(quoted)[0], r"^HTTP 500: (whsec_)?\*\*\*( ?\*\*\*)*$")
 
     def test_command_output_is_masked(self):
-        self.configure(forward_case.STRIPE + "forward = app\n[sink app]\ntype = exec\n"
-                       "command = echo \"got $HTTP_STRIPE_SIGNATURE\"; printf '%%0180d key %%s' 0 %s >&2; exit 1\n" % hook.SECRET)
+        self.write_conf(forward_case.STRIPE + "forward = app\n[sink app]\ntype = exec\n"
+                        "command = echo \"got $HTTP_STRIPE_SIGNATURE\"; printf '%%0180d key %%s' 0 %s >&2; exit 1\n" % hook.SECRET)
         self.deliver(event("evt_1"))
-        log = self.operator("dispatch", "--drain", env=hook.environment(), timeout=hook.PATIENCE).stderr
+        log = self.hookonce("dispatch", "--drain", code=None).stderr
         self.assertRegex(self.errors()[0], r"^exit status 1: 0+ key (whsec_)?\*\*\*; stdout: got \*\*\*,\*\*\*$")
         self.assertIn("got ***,***", log)
         self.assertNotIn(hook.SECRET[:12], log)
 
     def test_a_command_gets_the_query_and_its_tokens_are_masked(self):
         token = "k7Qw2Lr9Zx4Vb8Nm3Tp6"
-        self.configure("[endpoint hub]\npath = /hub\nprovider = hmac\nsignature = query:token\nsigned = none\nsecret = %s\nid = body:id\ntype = is:push\n"
-                       "context = query:key\nforward = app\n[forward app]\ntype = exec\n"
-                       "command = echo \"$QUERY_STRING\" | tee %s/query; exit 1\n" % (token, self.dir))
+        self.write_conf("[endpoint hub]\npath = /hub\nprovider = hmac\nsignature = query:token\nsigned = none\nsecret = %s\nid = body:id\ntype = is:push\n"
+                        "context = query:key\nforward = app\n[forward app]\ntype = exec\n"
+                        "command = echo \"$QUERY_STRING\" | tee %s/query; exit 1\n" % (token, self.dir))
         body, query = b'{"id": "1"}', "site=a%20b&key=open-sesame&password=withheld&token=" + token
         self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/hub", QUERY_STRING=query), body), 200, "accepted")
-        log = self.operator("dispatch", "--drain", env=hook.environment(), timeout=hook.PATIENCE).stderr
+        log = self.hookonce("dispatch", "--drain", code=None).stderr
         with open(self.dir + "/query") as f:
             self.assertEqual(f.read(), "site=a%20b&key=open-sesame&token=" + token + "\n")
         for text in log, self.errors()[0]:
@@ -107,7 +107,7 @@ class Responses(Case):
             request.headers["Stripe-Signature"].split("v1=")[1].encode(), hook.SECRET.encode()))
         for command in (["send", "--event", "evt_1"], ["trigger", "stripe", "invoice.paid"], ["check-route", "-y", "stripe", "invoice.paid"]):
             with self.subTest(command[0]):
-                run = self.operator(*command, "--url", self.app.url + "/app", env=hook.environment(), timeout=hook.PATIENCE)
+                run = self.hookonce(*command, "--url", self.app.url + "/app", code=None)
                 self.assertRegex(run.stdout + run.stderr, r"500:? Error: \*\*\* is not (whsec_)?\*\*\* or \*\*\*")
 
 
@@ -156,13 +156,13 @@ class Frameworks(Case):
         self.addCleanup(server.wait)
         self.addCleanup(server.kill)
         hook.wait_for(lambda: hook.listens(self.port), 120, "the application")
-        self.configure("%sforward = app\n[sink app]\ntype = http\nurl = http://127.0.0.1:%d/stripe\n%s\n"
-                       % (forward_case.STRIPE, self.port, "\n".join(sink_keys)))
+        self.write_conf("%sforward = app\n[sink app]\ntype = http\nurl = http://127.0.0.1:%d/stripe\n%s\n"
+                        % (forward_case.STRIPE, self.port, "\n".join(sink_keys)))
         for n, order in enumerate(["ord_1", "ord_NffrFeUfNV2Hib0123456789", "ord_22", "ord_4444444444"]):
             self.deliver(event("evt_%d" % n, fault="stock" if n < 2 else "range", order=order))
         self.dispatch()
         self.assertEqual(self.causes(), [["evt_0", "evt_1"], ["evt_2", "evt_3"]], self.errors())
-        shown = self.operator("causes", env=hook.environment(), timeout=hook.PATIENCE).stdout
+        shown = self.hookonce("causes", code=None).stdout
         for name in "OutOfStock", other:
             self.assertRegex(shown, r"retrying \(.*%s.*nothing left for ord_" % name)
 

@@ -33,9 +33,7 @@ class Case(Forward):
         return json.loads(self.cli(*args, "--json"))
 
     def says(self, *args, code=0):
-        run = subprocess.run([hook.OPERATOR, *args, "--config", self.conf], env=hook.environment(), input="", text=True,
-                             capture_output=True, timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, code, run)
+        run = self.hookonce(*args, code=code)
         return run.stderr + run.stdout
 
     def assertState(self, state):
@@ -72,7 +70,7 @@ class Actions(Case):
         self.forward()
         self.cli("retry", "--ignored", "evt_1", "--yes")
         self.assertEqual(self.attempt(), ["/app"])
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertState("processed")
         self.assertRegex(self.says("show", "evt_1"), "(?s)forward to app queued.*obsolete.*delivered to app")
 
@@ -133,7 +131,7 @@ class Actions(Case):
         for more, expected in (["--handler-only"], (1, 2, [])), ([], (0, 3, ["/app", "/crm"])):
             self.assertIn("1 requeued", self.says("replay", "evt_1", "--yes", *more))
             sent = self.attempt()
-            self.cli("worker", "--drain")
+            self.drain_queue()
             self.assertEqual((self.db.count("hookonce_applied"), self.db.count("runs"), sent), expected)
 
     @hook.slow
@@ -254,7 +252,7 @@ class Site(health_case.Case):
         self.assertEqual(self.db.sql("SELECT event_id FROM hookonce_forwards ORDER BY id"), [("evt_order.paid",), ("evt_1",)])
         self.assertEqual(self.db.count("webhook_inbox"), 3)
         self.sink_status = 500
-        self.run_("dispatch", "--drain", "--max-attempts", "1")
+        self.hookonce("dispatch", "--drain", "--max-attempts", "1", code=None)
         self.assertIn(b"evt_1", self.ask("events?state=resting", env=self.env).body)
         self.assertIn(b"forward to crm is dead-lettered", self.ask("event?id=evt_1", env=self.env).body)
         self.do(deed="retry", id="billing evt_1")

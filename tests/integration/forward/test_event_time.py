@@ -124,7 +124,7 @@ class Rule(Case):
             self.arrive(name, 0)
         self.assertEqual(self.unsent(), ["last", "tie"])
         self.assertGreaterEqual(float(self.db.one("SELECT extract(epoch FROM now() - waits_since) FROM hookonce_unsent WHERE event_id = 'last'")), 16 * 60)
-        self.assertNotEqual(self.operator("status", "--check").returncode, 0)
+        self.assertNotEqual(self.hookonce("status", "--check", code=None).returncode, 0)
 
     def test_older_event_after_the_newer_one_was_delivered(self):
         self.forward(*LATEST)
@@ -141,9 +141,9 @@ class Rule(Case):
             self.arrive(name, 120)
             self.dispatch()
             given = name if command[0] == "retry" else self.db.message("idempotency_key", "source_event_id = '%s'" % name)
-            piped = self.operator(*command, "--yes", "-", input=given, env=hook.environment())
+            piped = self.hookonce(*command, "--yes", "-", code=None, input=given)
             self.assertEqual((self.sent(), "1 excluded: superseded" in piped.stderr), ([], True), piped)
-            typed = self.operator(*command, "--yes", given, env=hook.environment())
+            typed = self.hookonce(*command, "--yes", given, code=None)
             self.assertEqual((self.sent(), "1 superseded by a newer event, and sent all the same" in typed.stderr), ([name], True), typed)
 
     def test_event_without_a_usable_time_supersedes_only_its_like(self):
@@ -228,11 +228,11 @@ class Sources(Case):
         self.forward(*LATEST)
         self.arrive("older", 120)
         self.forward(*LATEST, top="spool = " + directory)
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual([request.headers["Hookonce-Event-Id"] for request in self.app.requests], ["newer"])
 
     def test_backfill(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         for name, members in ("newer", {"created": NOW - 60}), ("older", {"created": NOW - 120}), ("timeless", {}):
             self.deliver(event(name, **members), "ignored")
         self.forward(*LATEST)
@@ -249,8 +249,8 @@ class Sources(Case):
         self.assertEqual(self.sent(), ["1"])
 
     def test_header_is_kept_without_context(self):
-        self.configure("[endpoint shop]\npath = /shop\nprovider = shopify\nsecret = k\ncontext = off\nforward = %s\n%s\n"
-                       % (self.app.url, "\n".join(LATEST)))
+        self.write_conf("[endpoint shop]\npath = /shop\nprovider = shopify\nsecret = k\ncontext = off\nforward = %s\n%s\n"
+                        % (self.app.url, "\n".join(LATEST)))
         for name, fraction in ("newer", "200000000"), ("older", "100000000"):
             body = json.dumps({"note": name}).encode()
             headers = {"X-Shopify-Hmac-Sha256": b64(mac("k", body)), "X-Shopify-Topic": "orders/updated", "X-Shopify-Webhook-Id": name,
@@ -259,8 +259,8 @@ class Sources(Case):
         self.assertEqual([json.loads(request.body)["note"] for request in self.dispatch()], ["newer"])
 
     def test_elements_of_a_list(self):
-        self.configure("[endpoint crm]\npath = /c\nprovider = hmac\nsecret = k\nheader = X-Sign\neach = body:events\nid = body:id\n"
-                       "type = is:change\nevent_time = body:at\nforward = %s\n%s\n" % (self.app.url, "\n".join(LATEST)))
+        self.write_conf("[endpoint crm]\npath = /c\nprovider = hmac\nsecret = k\nheader = X-Sign\neach = body:events\nid = body:id\n"
+                        "type = is:change\nevent_time = body:at\nforward = %s\n%s\n" % (self.app.url, "\n".join(LATEST)))
         body = json.dumps({"events": [{"id": str(n), "at": NOW * 1000 - n} for n in (*range(30, 0, -1), *range(31, 60))]}).encode()
         self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/c", headers={"X-Sign": mac("k", body).hex()}), body), 200)
         self.assertEqual(self.sent(), ["1"])
@@ -338,14 +338,14 @@ class Times(Case):
         for name in "123":
             self.arrive(name, 60, local="2025-01-01 12:00:00")
         self.dispatch()
-        self.assertIn("local of the key event_time has found no readable time", self.operator("causes").stdout)
+        self.assertIn("local of the key event_time has found no readable time", self.hookonce("causes", code=None).stdout)
         self.forward(*LATEST, endpoint="event_time = body:created")
-        self.assertNotIn("event_time", self.operator("causes").stdout)
+        self.assertNotIn("event_time", self.hookonce("causes", code=None).stdout)
 
 
 class Warnings(Case):
     def warnings(self, provider, *keys):
-        self.configure("[endpoint e]\npath = /e\nprovider = %s\nsecret = whsec_k\nforward = %s\nlatest = on\n%s\n" % (provider, self.app.url, "\n".join(keys)))
+        self.write_conf("[endpoint e]\npath = /e\nprovider = %s\nsecret = whsec_k\nforward = %s\nlatest = on\n%s\n" % (provider, self.app.url, "\n".join(keys)))
         text = self.cli("config")
         return [word for word in ("has no order", "across event types", "has no event time", "unconfirmed event time") if word in text]
 
@@ -361,7 +361,7 @@ class Warnings(Case):
     @hook.slow
     def test_doctor(self):
         self.warnings("github")
-        self.assertRegex(" ".join(self.operator("doctor").stdout.split()), "has no order.*across event types.*has no event time")
+        self.assertRegex(" ".join(self.hookonce("doctor", code=None).stdout.split()), "has no order.*across event types.*has no event time")
 
     def test_unconfirmed_time(self):
         keys = "order = all", "event_type = invoice.issued"
@@ -369,7 +369,7 @@ class Warnings(Case):
         for place in "body:created_at", "off":
             self.assertEqual(self.warnings("orb", *keys, "event_time = " + place), [])
         self.assertEqual(self.warnings("razorpay", "order = body:payload.payment_link.entity.id", "event_type = payment_link.paid"), [])
-        self.configure(presets.section("orb", more="forward = %s\norder = all\n" % self.app.url))
+        self.write_conf(presets.section("orb", more="forward = %s\norder = all\n" % self.app.url))
         self.assertNotIn("unconfirmed", self.cli("config"))
 
     @hook.long
@@ -383,8 +383,8 @@ class Warnings(Case):
                     continue
                 self.assertIn("Event time: " + place + (", according to " + source if source else " (unconfirmed)"), text)
                 self.assertRegex(source or "https://none", r"^https://\S+$")
-                self.configure(presets.section(row["provider"], more="forward = %s\n%s\n" % (self.app.url, "\n".join(LATEST))))
-                config = self.operator("config")
+                self.write_conf(presets.section(row["provider"], more="forward = %s\n%s\n" % (self.app.url, "\n".join(LATEST))))
+                config = self.hookonce("config", code=None)
                 if source is None:
                     self.assertIn("unconfirmed event time", config.stdout + config.stderr)
                 else:
@@ -394,7 +394,7 @@ class Warnings(Case):
 class RazorpayLinks(Case):
     def changes(self, entity, *keys):
         """An object is paid an hour after it was partly paid, and the events arrive in reverse. Returns the types sent."""
-        self.configure(presets.section("razorpay", more="forward = %s\nlatest = on\norder = body:payload.%s.entity.id\n%s" % (
+        self.write_conf(presets.section("razorpay", more="forward = %s\nlatest = on\norder = body:payload.%s.entity.id\n%s" % (
             self.app.url, entity, "".join(key + "\n" for key in keys))))
         for state, changed in ("paid", NOW - 60), ("partially_paid", NOW - 3660):
             body = json.dumps({"event": state, "created_at": NOW - 7200 if entity == "payment_link" else changed, "noted": 2 * NOW - 7200 - changed,

@@ -42,7 +42,7 @@ class Crashes(Forward):
         self.pooled = pooler.url(self.db.name)
         self.example = example_apps.Application(command, self.pooled)
         self.addCleanup(self.example.kill)
-        self.configure(STRIPE + example_apps.configuration(self.app.url) + "timeout = 1s\n")
+        self.write_conf(STRIPE + example_apps.configuration(self.app.url) + "timeout = 1s\n")
         self.inbox = self.responder()
         self.start_dispatcher()
         self.addCleanup(self.stop_dispatcher)

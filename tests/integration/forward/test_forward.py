@@ -16,7 +16,7 @@ FAILS = "CREATE FUNCTION fails(event jsonb) RETURNS void LANGUAGE plpgsql AS $$ 
 
 class Paths(Forward, ListCase):
     def test_url(self):
-        self.configure(STRIPE + "forward = %s/stripe?site=1\n" % self.app.url + self.sink("other", "secret = whsec_" + 32 * "A"))
+        self.write_conf(STRIPE + "forward = %s/stripe?site=1\n" % self.app.url + self.sink("other", "secret = whsec_" + 32 * "A"))
         body = event("evt_1", name="Zoë")
         self.deliver(body, QUERY_STRING="site=2&shop=a+b", headers={"User-Agent": "Stripe/1.0", "Cookie": "a=b"})
         request, = self.dispatch()
@@ -91,14 +91,14 @@ class Paths(Forward, ListCase):
         self.assertEqual((json.loads(request.body), request.headers["Content-Type"]), (missed, "application/json"))
 
     def test_redeliveries_are_no_variants(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(event("before"), "ignored")
         self.forward()
         self.deliver(event("after"))
         for _ in "with forward", "without":
             for name in "before", "after":
                 self.deliver(event(name, pending_webhooks=2), "duplicate")
-            self.configure(STRIPE)
+            self.write_conf(STRIPE)
         self.assertEqual((self.db.count("webhook_variants"), self.forwards()), (0, ["after"]))
 
     @hook.slow
@@ -153,9 +153,9 @@ class Paths(Forward, ListCase):
 
 class Selection(Forward):
     def test_filters(self):
-        self.configure(STRIPE + "forward = a\nforward = b\nforward = c\n" + self.sink("a", "event_type = Order.*")
-                       + self.sink("b", "when = body:ref main", "when = body:ref v*", "when = body:items.0.n 1")
-                       + self.sink("c", "when = header:X-Tenant big shop", "when = query:site 1"))
+        self.write_conf(STRIPE + "forward = a\nforward = b\nforward = c\n" + self.sink("a", "event_type = Order.*")
+                        + self.sink("b", "when = body:ref main", "when = body:ref v*", "when = body:items.0.n 1")
+                        + self.sink("c", "when = header:X-Tenant big shop", "when = query:site 1"))
         self.deliver(event("1", ref="main", items=[{"n": 1}]))
         self.deliver(event("2", "push", ref="v2", items=[{"n": 1}]), headers={"X-Tenant": "big shop"}, QUERY_STRING="site=1")
         self.deliver(event("3", "push", ref="main2", items=[{"n": 1}]), "ignored", QUERY_STRING="site=1")
@@ -174,7 +174,7 @@ class Selection(Forward):
 
     @hook.slow
     def test_ids_follow_commit_order(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         for name in "a1", "a2", "b1":
             self.deliver(event(name, cart=name[0]), "ignored")
         call = """SELECT hookonce_forward('stripe', 'billing', '{%s}', '[{"sink": "app", "order": "body:cart"}]')"""

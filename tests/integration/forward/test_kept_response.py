@@ -40,7 +40,7 @@ class KeptResponse(forward_case.Forward):
         path.touch(0o600)
         path.write_text("whsec_k3v9q0x7m2c5z8b1")
         self.app.answer = lambda request: (200, {}, b"my key is k3v9q0x7m2c5z8b1")
-        self.configure("%sforward = app\n%s[endpoint other]\npath = /other\nprovider = stripe\nsecret = file:%s\n" % (forward_case.STRIPE, self.sink("app"), path))
+        self.write_conf("%sforward = app\n%s[endpoint other]\npath = /other\nprovider = stripe\nsecret = file:%s\n" % (forward_case.STRIPE, self.sink("app"), path))
         for n in range(30):
             self.deliver(event("evt_%d" % n))
         began = time.monotonic()

@@ -12,7 +12,7 @@ class KeptToken(Forward):
         body = json.dumps({"message": {"messageId": "4711", "data": base64.b64encode(json.dumps({"order": order}).encode()).decode()},
                            "subscription": "projects/p/subscriptions/s"}).encode()
         authorization = presets.google(presets.SERVICE_ACCOUNT, "google-pubsub", body, order)["Authorization"]
-        answer = self.send(responder, "/webhooks/google-pubsub", body, {"HTTP_AUTHORIZATION": authorization})
+        answer = responder.post("/webhooks/google-pubsub", body, {"HTTP_AUTHORIZATION": authorization})
         self.assertEqual(answer.status, 200, answer)
         return authorization
 
@@ -23,7 +23,7 @@ class KeptToken(Forward):
         self.db.sql("INSERT INTO webhook_handlers VALUES ('google-pubsub', '*', 'note(jsonb,jsonb)')")
         first, second = self.push(responder, "ord_1"), self.push(responder, "ord_2")
         self.app.answer = lambda request: (500, {}, ("cannot use " + request.headers["Authorization"]).encode())
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual([request.headers["Authorization"] for request in self.app.requests], [first])
 
         shown = self.cli("show", "--json", "4711")

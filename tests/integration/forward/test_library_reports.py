@@ -23,7 +23,7 @@ class Reports(health_case.Case):
         self.library = library
         for _ in range(events):
             self.pay()
-        run = self.run_("dispatch", "--drain")
+        run = self.hookonce("dispatch", "--drain", code=None)
         self.assertEqual((run.returncode, self.db.count("hookonce_forwards", "state <> 'processed'")), (0, 0), run)
         return run.stderr
 
@@ -54,11 +54,11 @@ class Reports(health_case.Case):
         self.assertFalse(os.path.exists(self.dir + "/alerted"))
         self.assertEqual(self.verdicts(), [("library_outdated", "ok"), ("middleware_unsigned", "ok")])
         self.ok("status", "--check")
-        self.assertRegex(self.run_("doctor").stdout, r"\nnote +crm .*node/1\.1\.9, but %s is current" % VERSION)
+        self.assertRegex(self.hookonce("doctor", code=None).stdout, r"\nnote +crm .*node/1\.1\.9, but %s is current" % VERSION)
         self.confirm(CURRENT)
         self.assertEqual(self.verdicts(), [])
         shown = "confirms with node/%s (middleware, signed)" % VERSION
-        self.assertRegex(self.run_("doctor").stdout, r"\nok +crm .*" + re.escape(shown))
+        self.assertRegex(self.hookonce("doctor", code=None).stdout, r"\nok +crm .*" + re.escape(shown))
         self.assertIn(shown, self.ask("outbox", env=self.env).body.decode())
 
     def test_a_failure_beside_a_success_is_the_reviews_whole_error(self):
@@ -100,7 +100,7 @@ class Reports(health_case.Case):
         self.assertIn("review=no_rollback", self.confirm(CURRENT + "; no-rollback"))
         self.confirm(CURRENT + "; no-rollback")
         self.confirm(CURRENT)
-        self.assertEqual((self.verdicts(), self.run_("status", "--check").returncode), ([("no_rollback", "warning")], 1))
+        self.assertEqual((self.verdicts(), self.hookonce("status", "--check", code=None).returncode), ([("no_rollback", "warning")], 1))
         review, = json.loads(self.ok("review", "--json"))
         self.assertIn("evt_1", json.dumps(review["detail"]))
         self.ok("review", "resolve", str(review["id"]), "--note", "converted")

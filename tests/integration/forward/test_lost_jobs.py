@@ -49,8 +49,7 @@ class LostJobs(Forward):
             self.lose("evt_%d" % status, lambda request: status)
             self.retried("evt_%d" % status, "duplicate")
         self.assertReviewed("evt_reset", "evt_504", "evt_503", "evt_500")
-        check = self.operator("status", "--check", env=hook.environment())
-        self.assertEqual(check.returncode, 1, check)
+        check = self.hookonce("status", "--check", code=1)
         self.assertIn("or lost its response", check.stdout)
 
     def test_a_route_without_jobs_gets_none(self):

@@ -19,8 +19,7 @@ class Marks(Forward):
         return [request.headers["Hookonce-Key"] for request in self.dispatch(*args)]
 
     def says(self, *args, code=0):
-        run = self.operator(*args, env=hook.environment(), timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, code, run)
+        run = self.hookonce(*args, code=code)
         return run.stdout + run.stderr
 
     def attempt(self, answer):
@@ -92,7 +91,7 @@ class Keys(Marks):
 
     @hook.slow
     def test_keys_differ_and_survive_a_restore(self):
-        self.configure("%sforward = app\nforward = other\n%s%s" % (STRIPE, self.sink("app"), self.sink("other")))
+        self.write_conf("%sforward = app\nforward = other\n%s%s" % (STRIPE, self.sink("app"), self.sink("other")))
         self.deliver(event("evt_1"))
         first = self.keys()
         self.db.sql("DELETE FROM webhook_inbox")  # as after the restore of an earlier backup
@@ -125,7 +124,7 @@ class Keys(Marks):
                 ('echo "Hookonce-Applied: $HOOKONCE_KEY" && exit 3', "processed", ["applied_with_error"]))):
             with open(self.dir + "/route", "w") as script:  # another command would be a route that has never confirmed
                 script.write(command)
-            self.configure("%sforward = app\n[sink app]\ntype = exec\nonce = on\ncommand = sh %s\n" % (STRIPE, script.name))
+            self.write_conf("%sforward = app\n[sink app]\ntype = exec\nonce = on\ncommand = sh %s\n" % (STRIPE, script.name))
             self.deliver(event("evt_%d" % n))
             self.dispatch()
             self.assertEqual(self.db.one("SELECT state FROM hookonce_forwards WHERE event_id = 'evt_%d'" % n), state, command)
@@ -199,7 +198,7 @@ class Contradictions(Marks):
 
     @hook.slow
     def test_only_a_replay_or_a_decision_resolves_it(self):
-        self.configure("%sforward = app\nforward = other\n%s%s" % (STRIPE, self.sink("app"), self.sink("other")))
+        self.write_conf("%sforward = app\nforward = other\n%s%s" % (STRIPE, self.sink("app"), self.sink("other")))
         self.deliver(event("evt_1"))
         self.attempt(lambda request: echo(500 if request.path == "/app" else 200)(request))
         self.assertIn("review %s is open" % self.review(), self.cli("show", "evt_1"))
@@ -314,7 +313,7 @@ class Function(Marks):
     DROP = "DROP FUNCTION hookonce_once;"
 
     def complaints(self):
-        lines = json.loads(self.operator("doctor", "--json", env=hook.environment(), timeout=hook.PATIENCE).stdout)
+        lines = json.loads(self.hookonce("doctor", "--json", code=None).stdout)
         return [line["says"] for line in lines if line["check"] == "hookonce_once" and line["result"] == "failed"]
 
     @hook.slow
@@ -348,8 +347,7 @@ class Function(Marks):
 class Trials(Marks):
     def trial(self, *args):
         """Returns the request's headers, and the standard error."""
-        run = self.operator(*args, "--url", self.app.url, env=hook.environment(), timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, 0, run)
+        run = self.hookonce(*args, "--url", self.app.url)
         self.assertRegex(run.stdout, r"\A200 [^\n]*\n\Z")
         return self.app.requests[-1].headers, run.stderr
 

@@ -54,5 +54,5 @@ class OrderedIntake(Forward):
         self.forward("order = all")
         self.deliver(hook.event("a", "invoice.paid", {"id": "in_1", "amount_paid": 5}, account=""), "parked")
         self.cli("retry", "a", "--yes")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual((self.db.count("ledger_entries"), self.db.count("webhook_inbox", "available_at = 'infinity'")), (0, 1))

@@ -19,7 +19,7 @@ def hex_mac(secret, data, algorithm="sha256"):
 
 class Original(Forward):
     def endpoint(self, provider, *keys, secrets=(OLD,), sink=()):
-        self.configure("[endpoint in]\npath = /in\nprovider = %s\nforward = app\n%s\n%s" % (
+        self.write_conf("[endpoint in]\npath = /in\nprovider = %s\nforward = app\n%s\n%s" % (
             provider, "\n".join([*keys, *("secret = " + s for s in secrets)]), self.sink("app", *sink)))
 
     def post(self, body, headers, **variables):

@@ -34,7 +34,7 @@ class Recipes(Forward):
 
     def test_deploy(self):
         """A broken push does not block its fix, two dispatchers never overlap, and waiting pushes make one build."""
-        self.configure(GITHUB + guides.blocks("forward-recipes", "Deploy on push")[0].replace("/srv", self.dir))
+        self.write_conf(GITHUB + guides.blocks("forward-recipes", "Deploy on push")[0].replace("/srv", self.dir))
         self.shell("git init -qb main origin; git clone -q origin site")
         builds = pathlib.Path(self.dir, "builds")
         self.push("broken", "exit 1")
@@ -57,14 +57,14 @@ class Recipes(Forward):
         self.assertEqual(self.forwards("published_at IS NULL"), [])
 
     def test_a_failed_build_does_not_undo_a_rollback(self):
-        self.configure(GITHUB + guides.blocks("forward-recipes", "Deploy on push")[0].replace("/srv", self.dir))
+        self.write_conf(GITHUB + guides.blocks("forward-recipes", "Deploy on push")[0].replace("/srv", self.dir))
         self.assertNotIn("# line", self.cli("config"))
         self.shell("git init -qb main origin; git clone -q origin site")
         builds, live = pathlib.Path(self.dir, "builds"), pathlib.Path(self.dir, "site/build")
         for name, build in ("good", ""), ("broken", "echo syntax error >&2; exit 1"):
             self.push(name, build)
             self.dispatch()
-        self.assertIn("syntax error", self.operator("causes").stdout)
+        self.assertIn("syntax error", self.hookonce("causes", code=None).stdout)
         self.shell("git -C site reset -q --hard HEAD^")
         self.db.set_state("due", "published_at IS NULL")
         self.dispatch()
@@ -74,7 +74,7 @@ class Recipes(Forward):
         self.assertEqual((builds.read_text().split(), self.forwards("published_at IS NULL")), (["good", "broken", "fix"], []))
 
     def test_a_value_from_the_event_stays_text(self):
-        self.configure(GITHUB + guides.blocks("forward-recipes", "Pass a value from the event")[0].replace("/srv/site", self.dir))
+        self.write_conf(GITHUB + guides.blocks("forward-recipes", "Pass a value from the event")[0].replace("/srv/site", self.dir))
         script, tags = pathlib.Path(self.dir, "release"), pathlib.Path(self.dir, "tags")
         script.write_text("#!/bin/sh\nprintf '%%s\\n' \"$@\" >>%s\n" % tags)
         script.chmod(0o755)
@@ -86,7 +86,7 @@ class Recipes(Forward):
 
     def test_local_development(self):
         commands = guides.blocks("forwarding", "Develop locally")[0].replace("sudo ", "")
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(example_apps.checkout("5"), "ignored")
         self.shell(commands.replace(example_apps.GUIDE_URL, self.app.url) * 2)
         self.assertEqual([json.loads(request.body)["type"] for request in self.app.requests], ["checkout.session.completed"] * 4)
@@ -95,9 +95,9 @@ class Recipes(Forward):
         self.db.sql(example_apps.TABLE)
         example = example_apps.Application(example_apps.php, self.db.url)
         self.addCleanup(example.kill)
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(example_apps.checkout("1"), "ignored")
-        self.configure(STRIPE + example_apps.configuration(example.url))
+        self.write_conf(STRIPE + example_apps.configuration(example.url))
         backfill = guides.blocks("forward-recipes", "Backfill stored events")[0].strip().replace("sudo ", "")
         for command, orders in ((backfill, 1), (backfill, 1), ("hookonce retry --processed evt_1", 2)):
             self.shell(command + " --yes; hookonce dispatch --drain")

@@ -15,7 +15,7 @@ class RecurringKeys(Forward):
         self.start_site()
 
     def start_site(self):
-        self.configure(ListCase.SECTION % "body:events" + "recurring = opened\nforward = app2\n" + self.sink("app2"))
+        self.write_conf(ListCase.SECTION % "body:events" + "recurring = opened\nforward = app2\n" + self.sink("app2"))
 
     def post(self, *events):
         body = json.dumps({"events": events}).encode()

@@ -33,14 +33,14 @@ class Case(Forward):
 
     def edit(self, text, processes=1):
         before = self.logged("reloaded")
-        self.configure(text)
+        self.write_conf(text)
         self.wait(lambda: self.logged("reloaded") >= before + processes)
 
     def move(self, text, then=lambda: None):
         """Changes the URL of billing, and waits until a dispatcher has taken that up."""
         route = "SELECT route FROM hookonce_sinks WHERE name = 'billing'"
         before = self.db.sql(route)
-        self.configure(text)
+        self.write_conf(text)
         then()
         self.wait(lambda: self.db.sql(route) != before)
 
@@ -58,7 +58,7 @@ class Case(Forward):
 class Reload(Case):
     @hook.long
     def test_forwards_come_and_go(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         process = self.daemon("dispatch")
         self.wait(lambda: self.logged("nothing to send"))
         self.edit(STRIPE + self.to("/old"))
@@ -71,7 +71,7 @@ class Reload(Case):
 
     @hook.slow
     def test_a_replaced_process_starts_with_the_current_file(self):
-        self.configure(STRIPE + self.to("/old"))
+        self.write_conf(STRIPE + self.to("/old"))
         parent = self.daemon("dispatch", "--jobs", "2")
         self.assertEqual(self.arrives_at("evt_1"), "/old")
         self.edit(STRIPE + self.to("/new"), processes=2)
@@ -83,7 +83,7 @@ class Reload(Case):
     def test_a_drain_follows_an_edit(self):
         gate = pathlib.Path(self.conf + ".gate")
         self.addCleanup(gate.unlink, missing_ok=True)
-        self.configure(STRIPE + "forward = app\n[sink app]\ntype = exec\ncommand = touch %s\nrate = 1/min\n" % gate)
+        self.write_conf(STRIPE + "forward = app\n[sink app]\ntype = exec\ncommand = touch %s\nrate = 1/min\n" % gate)
         for event_id in "evt_1", "evt_2":
             self.deliver(event(event_id))
         process = self.daemon("dispatch", "--drain", "--max-time", "1h")
@@ -94,11 +94,11 @@ class Reload(Case):
     @hook.slow
     def test_a_dispatcher_reports_what_it_cannot_use(self):
         crm = "[sink crm]\ntype = exec\ncommand = true\n"
-        self.configure(STRIPE + self.to("/old") + crm)
+        self.write_conf(STRIPE + self.to("/old") + crm)
         process = self.daemon("dispatch", "--jobs", "2")
         self.assertEqual(self.arrives_at("evt_1"), "/old")
         for text, why in ((crm.replace("sink", "snk"), "unknown section"), ("[sink out]\ntype = stdout\n", "--jobs 1")):
-            self.configure(STRIPE + self.to("/new") + text)
+            self.write_conf(STRIPE + self.to("/new") + text)
             self.wait(lambda: [why in error for error in self.outdated()] == [True])
         self.assertEqual(self.arrives_at("evt_2"), "/old")
         process.terminate()
@@ -108,10 +108,10 @@ class Reload(Case):
     def test_a_responder_reports_until_the_file_is_corrected(self):
         responder, body = self.start(STRIPE), event("evt_1")
         self.assertEqual(responder.request(hook.signed(body), body).status, 200)
-        self.configure(STRIPE.replace(hook.SECRET, "env:NOT_SET"))
+        self.write_conf(STRIPE.replace(hook.SECRET, "env:NOT_SET"))
         (error,) = self.wait(lambda: responder.request(hook.signed(body), body).status == 200 and self.outdated())
         self.assertRegex(error, "the responder on .*NOT_SET")
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.wait(lambda: not self.outdated())
 
 
@@ -131,7 +131,7 @@ class RunningAttempts(Case):
         self.assertAnswer(hook.cgi(self.env, hook.signed(body, path="/second"), body), 200, "accepted")
 
     def begin(self, *args, **more):
-        self.configure(STRIPE + self.to("/old") + self.deploy())
+        self.write_conf(STRIPE + self.to("/old") + self.deploy())
         self.push("evt_deploy")
         process = self.daemon(*args, **more)
         self.addCleanup(pathlib.Path(self.dir, "gate").touch)
@@ -222,7 +222,7 @@ class RunningAttempts(Case):
         self.addCleanup(gate.set)
         self.app.answer = lambda request: 200 if request.path != "/old" or gate.wait(hook.PATIENCE) else 500
         keys = "order = body:customer\ntimeout = 10m\n"
-        self.configure(STRIPE + self.to("/old") + keys)
+        self.write_conf(STRIPE + self.to("/old") + keys)
         self.daemon("dispatch")
         self.deliver(event("evt_1", customer="a"))
         self.wait(lambda: self.app.requests)
@@ -256,10 +256,10 @@ class SameFiles(Case):
                 "a missing ca_file": SECOND + self.to("/second") + "ca_file = %s/missing\n" % self.dir}
 
     def code(self, *args):
-        return self.operator(*args, env=hook.environment(), timeout=hook.PATIENCE).returncode
+        return self.hookonce(*args, code=None).returncode
 
     def start_all(self):
-        self.configure(STRIPE + self.to("/0"))
+        self.write_conf(STRIPE + self.to("/0"))
         self.fastcgi, self.sequence, self.responses = self.responder(), 0, ""
         self.daemon("worker")
         self.logs = [self.log]
@@ -321,7 +321,7 @@ class SameFiles(Case):
 
     @hook.slow
     def test_an_error_from_the_start_blocks_no_edit(self):
-        self.configure(STRIPE + self.to("/old") + self.sink("crm", "wehn = 1"))
+        self.write_conf(STRIPE + self.to("/old") + self.sink("crm", "wehn = 1"))
         self.daemon("dispatch")
         self.assertEqual(self.arrives_at("evt_1"), "/old")
         self.edit(STRIPE + self.to("/new") + self.sink("crm", "wehn = 1"))
@@ -332,7 +332,7 @@ class SameFiles(Case):
         for n, (name, text) in enumerate(self.broken_sections().items()):
             for command in "dispatch", "worker", None:
                 with self.subTest(name, command=command):
-                    self.configure(("" if command else "drain = 5s\n") + STRIPE + self.to("/app") + text)
+                    self.write_conf(("" if command else "drain = 5s\n") + STRIPE + self.to("/app") + text)
                     event_id = "evt_%d_%s" % (n, command)
                     self.deliver(event(event_id))
                     if command:
@@ -342,7 +342,7 @@ class SameFiles(Case):
 
     def test_a_broken_sink_holds_back_only_messages_of_handlers(self):
         mail = "[sink mail]\ntype = exec\ncommand = true\n"
-        self.configure(STRIPE + self.to("/app") + mail + "[sink crm]\ntype = exec\ncomand = true\n")
+        self.write_conf(STRIPE + self.to("/app") + mail + "[sink crm]\ntype = exec\ncomand = true\n")
         self.deliver(event("evt_1"))
         put(self.db, "x", "T")
         self.assertEqual((self.code("dispatch", "--drain"), len(self.app.requests)), (3, 1))
@@ -369,21 +369,21 @@ class Routes(Case):
 
     def confirm_at(self, target):
         self.respond(old=CONFIRMS)
-        self.configure(STRIPE + target + "once = on\n")
+        self.write_conf(STRIPE + target + "once = on\n")
         self.assertFalse(self.is_dead_after_one_attempt("evt_1"))
         self.respond()
 
     def test_a_confirmation(self):
         self.confirm_at(self.to("/old"))
         self.assertEqual(len(self.learnt()), 2)
-        self.configure(STRIPE + self.to("/new") + "once = on\n")
+        self.write_conf(STRIPE + self.to("/new") + "once = on\n")
         self.assertTrue(self.is_dead_after_one_attempt("evt_2"))
         self.assertEqual(self.learnt(), [])
 
     @hook.slow
     def test_other_edits_and_an_upgrade_forget_nothing(self):
         self.confirm_at(self.to("/old"))
-        self.configure(STRIPE + self.to("/old").replace("://", "://user:a-new-password@") + "once = on\ntimeout = 9s\n")
+        self.write_conf(STRIPE + self.to("/old").replace("://", "://user:a-new-password@") + "once = on\ntimeout = 9s\n")
         self.assertFalse(self.is_dead_after_one_attempt("evt_2"))
         self.db.sql("UPDATE hookonce_sinks SET route = NULL; UPDATE hookonce_queue SET available_at = now() + interval '1 day'")
         self.assertFalse(self.is_dead_after_one_attempt("evt_3"))
@@ -393,7 +393,7 @@ class Routes(Case):
     def test_a_command(self):
         section = STRIPE + "forward = app\n[forward app]\ntype = exec\nonce = on\ncommand = %s\n"
         for n, (command, confirmed) in enumerate((("echo Hookonce-Applied: $HOOKONCE_KEY", 1), ("true", 0))):
-            self.configure(section % command)
+            self.write_conf(section % command)
             self.deliver(event("evt_%d" % n))
             self.dispatch()
             self.assertEqual(self.db.count("hookonce_sinks", "confirmed"), confirmed)
@@ -407,17 +407,17 @@ class Routes(Case):
                 with self.subTest(path, response=response):
                     body = event("evt_%d_%d" % (n, response[0]))
                     self.respond(old=response)
-                    self.configure(section + self.to("/old" + url))
+                    self.write_conf(section + self.to("/old" + url))
                     self.assertAnswer(hook.cgi(self.env, hook.signed(body, path=path), body), 200, "accepted")
                     self.assertEqual((len(self.dispatch()), len(self.dispatch()), len(self.learnt())), (1, 0, 2))
-                    self.configure(section + self.to("/new" + url))
+                    self.write_conf(section + self.to("/new" + url))
                     self.assertEqual((len(self.dispatch()), self.db.count("hookonce_queue"), self.learnt()), (1, 0, []))
 
     @hook.slow
     def test_a_pause_stays(self):
         self.confirm_at(self.to("/old"))
         self.cli("forward", "pause", "billing")
-        self.configure(STRIPE + self.to("/new"))
+        self.write_conf(STRIPE + self.to("/new"))
         self.deliver(event("evt_2"))
         self.assertEqual((self.sent(), self.db.count("hookonce_sinks", "paused_at IS NOT NULL AND NOT confirmed")), ([], 1))
 
@@ -428,7 +428,7 @@ class Routes(Case):
         self.respond(old=response)
         answer = self.app.answer
         self.app.answer = lambda request: (request.path != "/old" or gate.wait(hook.PATIENCE)) and answer(request)
-        self.configure(STRIPE + self.to("/old") + "timeout = 10m\n")
+        self.write_conf(STRIPE + self.to("/old") + "timeout = 10m\n")
         self.deliver(event("evt_1"))
         process = self.daemon("dispatch")
         self.wait(lambda: self.app.requests)

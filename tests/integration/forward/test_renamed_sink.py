@@ -10,6 +10,6 @@ class RenamedSink(Forward):
         self.app.answer = lambda r: {"evt_1": (200, {"Hookonce-Applied": r.headers["Hookonce-Key"]}, b""),
                                      "evt_2": 200, "evt_3": 500}[r.headers["Hookonce-Event-Id"]]
         self.dispatch("--max-attempts", "1")
-        self.configure(STRIPE + "forward = shop\n" + self.sink("shop"))
+        self.write_conf(STRIPE + "forward = shop\n" + self.sink("shop"))
         self.assertIn("1 already confirmed by app, 1 already delivered to app: ",
-                      self.operator("forward", "shop", "--since", "1h", "--dry-run").stderr)
+                      self.hookonce("forward", "shop", "--since", "1h", "--dry-run", code=None).stderr)

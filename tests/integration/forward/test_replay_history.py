@@ -71,14 +71,14 @@ class ReplayHistory(Forward):
         self.assertIn("order 1", self.timeline())
 
     def test_handler_and_its_message(self):
-        self.configure(STRIPE + self.sink("crm", SECRET) + self.sink("mail", SECRET))
+        self.write_conf(STRIPE + self.sink("crm", SECRET) + self.sink("mail", SECRET))
         self.deliver(hook.paid("evt_1"), "processed")
         self.dispatch()
         story = self.story()
         self.cli("outbox", "replay", "webhook:evt_1:InvoicePaymentBooked", "--yes")
         self.dispatch()
         self.cli("replay", "--yes", "evt_1")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(sorted(self.story()[:len(story)]), sorted(story))
         self.cli("outbox", "replay", "--sink", "crm", "--since", "1d", "--yes")
         steps = [what for _, what in self.story()]

@@ -10,8 +10,7 @@ class Resend(Forward):
         self.app.answer = lambda request: (200, {"Hookonce-Applied": request.headers.get("Hookonce-Key", "")}, b"")
 
     def says(self, *args, code=0):
-        run = self.operator(*args, env=hook.environment(), timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, code, run)
+        run = self.hookonce(*args, code=code)
         return run.stdout + run.stderr
 
     def resend(self, *args, sink="app"):
@@ -74,7 +73,7 @@ class Period(Resend):
 
     @hook.slow
     def test_messages_of_handlers_and_a_plain_retry(self):
-        self.configure(STRIPE + self.sink("app", "secret = whsec_" + "A" * 32))
+        self.write_conf(STRIPE + self.sink("app", "secret = whsec_" + "A" * 32))
         self.app.answer = lambda request: 302 if request.headers["Idempotency-Key"] == "dead" else 200
         self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, idempotency_key, created_at)"
                     " SELECT 'A', key, 'T', '[]', key, now() - interval '9 days' FROM unnest('{late,dead}'::text[]) AS key")

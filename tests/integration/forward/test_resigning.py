@@ -64,7 +64,7 @@ class Resigning(Forward):
             original = {}
             for name in group:
                 original[name] = preset_delivery(name, int(time.time()) - 10)
-                self.assertEqual(self.send(r, "/webhooks/" + name, *original[name]).word, "accepted", name)
+                self.assertEqual(r.post("/webhooks/" + name, *original[name]).word, "accepted", name)
             requests, seconds = self.by_sink()
             for name in group:
                 request, (body, variables) = requests[name], original[name]
@@ -75,7 +75,7 @@ class Resigning(Forward):
                     as_text = mac(presets.secret_of(name), "{HTTP_WEBHOOK_ID}.{HTTP_WEBHOOK_TIMESTAMP}.".format(**v).encode() + body)
                     v["HTTP_WEBHOOK_SIGNATURE"] = "v1,%s %s" % (b64(as_text), v["HTTP_WEBHOOK_SIGNATURE"])
                 self.assertOneOf(request, expected)
-                self.assertEqual(self.send(r, "/webhooks/" + name, request.body, variables_of(request)).word, "duplicate", name)
+                self.assertEqual(r.post("/webhooks/" + name, request.body, variables_of(request)).word, "duplicate", name)
         self.assertEqual(unsigned, {*presets.PUBLIC, "google-pubsub", "mailgun"} - {"discord"})  # its SDK accepts an old signature
         self.assertNotStored("a secret")
 
@@ -85,7 +85,7 @@ class Resigning(Forward):
             r = self.start("".join(self.endpoint(name, provider, secret, senders.MORE.get(name, "") + "tolerance = 300" * (name == "paddle"))
                                    for name, provider, _, _, secret, *_ in rows))
             for name, _, sign, _, secret, *_ in rows:
-                self.assertAnswer(self.send(r, "/" + name, body, sign(secret, body, int(time.time()) - 10, "one")), 200, "accepted")
+                self.assertAnswer(r.post("/" + name, body, sign(secret, body, int(time.time()) - 10, "one")), 200, "accepted")
             requests, seconds = self.by_sink()
             for name, _, sign, _, secret, *_ in rows:
                 self.assertEqual(requests[name].body, body)
@@ -97,12 +97,12 @@ class Resigning(Forward):
         names = ["clerk", "gitea", "gocardless", "kofi", "meraki", "okta", "quickbooks"]
         r = self.start("".join(presets.section(name, more="context = off\n") for name in names))
         for name in names:
-            self.send(r, "/webhooks/" + name, *preset_delivery(name, int(time.time())))
+            r.post("/webhooks/" + name, *preset_delivery(name, int(time.time())))
         r = self.start("".join(presets.section(name, more="forward = %s/%s\n" % (self.app.url, name)) for name in names))
         self.assertEqual([len(self.db.sql(BACKFILL)) for _ in range(2)], [len(names), 0])
         requests, _ = self.by_sink()
         for name in names:
-            self.assertAnswer(self.send(r, "/webhooks/" + name, requests[name].body, variables_of(requests[name])), 200, "duplicate")
+            self.assertAnswer(r.post("/webhooks/" + name, requests[name].body, variables_of(requests[name])), 200, "duplicate")
         self.assertEqual(self.db.count("webhook_variants"), 0)
 
     @hook.slow
@@ -118,7 +118,7 @@ class Resigning(Forward):
                 "kofi": (urllib.parse.urlencode({"data": json.dumps(tip).replace(r'\"', r"\u0022")}, safe="*").encode(), {"CONTENT_TYPE": FORM}),
                 "files": (upload, {"CONTENT_TYPE": "multipart/form-data; boundary=b", "HTTP_X_SIGN": senders.mac(b"k", upload).hex().upper()})}
         for name in sent:
-            self.assertAnswer(self.send(r, "/" + name, *sent[name]), 200, "accepted")
+            self.assertAnswer(r.post("/" + name, *sent[name]), 200, "accepted")
         requests, _ = self.by_sink()
         for name, (body, variables) in sent.items():
             self.assertEqual(requests[name].body, body)
@@ -151,7 +151,7 @@ class Resigning(Forward):
                     tag = "%d_%d" % (age, n)
                     body = event("evt_" + tag, object="event", text=text, amount=1e21) + b"\n" * (n % 2)
                     variables = sign(secret, body, int(time.time()) - age, tag)
-                    self.assertAnswer(self.send(r, "/" + name, body, variables), 200, "accepted")
+                    self.assertAnswer(r.post("/" + name, body, variables), 200, "accepted")
                 headers = {"Content-Type": "application/json", **{k[5:].replace("_", "-"): v for k, v in variables.items()}}
                 self.assertAnswer(hook.http(port, body, path="/" + name, headers=headers), 400 if age and name != "github" else 200)
             self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '{0} s';"

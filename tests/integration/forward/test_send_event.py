@@ -20,8 +20,7 @@ class SendEvent(Forward):
         self.assertEqual(signature, hook.sign(request.body, secret, signature[2:].split(",")[0]))
 
     def assertFails(self, code, message, *args):
-        run = self.operator("send", *args, env=hook.environment())
-        self.assertEqual(run.returncode, code, run)
+        run = self.hookonce("send", *args, code=code)
         self.assertIn(message, run.stdout + run.stderr)
 
     def test_read_only(self):
@@ -39,7 +38,7 @@ class SendEvent(Forward):
         self.assertEqual(self.forwards("attempts = 0 AND published_at IS NULL"), ["evt_1"])
 
     def test_finds_the_endpoint(self):
-        self.configure(STRIPE + "[endpoint shop]\npath = /shop\nprovider = stripe\nsecret = whsec_shop\n")
+        self.write_conf(STRIPE + "[endpoint shop]\npath = /shop\nprovider = stripe\nsecret = whsec_shop\n")
         self.deliver(event("evt_1"), "ignored", path="/shop", secret="whsec_shop")
         request = self.received("--url", self.app.url)
         self.assertSigned(request, "whsec_shop")
@@ -49,7 +48,7 @@ class SendEvent(Forward):
         self.assertSigned(self.received("--url", self.app.url, "--e", "billing"), hook.SECRET)
 
     def test_errors(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(event("evt_1"), "ignored")
         valid = ("--event", "evt_1", "--url", self.app.url)
         self.assertFails(2, "needs a target", *valid[:2])
@@ -74,8 +73,7 @@ class LiveRoute(Forward):
         self.url = self.app.url + "/app"
 
     def send(self, *args):
-        run = self.operator("send", *args, env=hook.environment(), stdin=subprocess.DEVNULL)
-        self.assertEqual(run.returncode, 0, run)
+        run = self.hookonce("send", *args)
         self.said = run.stderr
         return self.app.requests[-1].headers["Hookonce-Key"]
 
@@ -128,7 +126,7 @@ class LiveRoute(Forward):
     @hook.long
     def test_a_file_for_a_later_endpoint(self):
         """An edited file must not take the key of the real event, which has not been forwarded yet."""
-        self.configure(STRIPE.replace("billing", "first") + STRIPE + "forward = " + self.url)
+        self.write_conf(STRIPE.replace("billing", "first") + STRIPE + "forward = " + self.url)
         self.deliver(event("evt_1"))
         file = pathlib.Path(hook._scratch, self.db.name + ".json")
         file.write_bytes(event("evt_1", amount=1))
@@ -141,12 +139,12 @@ class LiveRoute(Forward):
     @hook.long
     def test_a_new_url_has_no_mark(self):
         self.forwarded("once = on")
-        self.configure(STRIPE + "forward = app\n[forward app]\nurl = %s/new" % self.app.url)
+        self.write_conf(STRIPE + "forward = app\n[forward app]\nurl = %s/new" % self.app.url)
         self.send("--event", "evt_1", "--forward", "app")
         self.assertIn("this URL has confirmed no mark for it", self.said)
 
     def test_forwards_that_share_a_route(self):
-        self.configure(STRIPE + "forward = refunds\nforward = orders\n" + "".join(
+        self.write_conf(STRIPE + "forward = refunds\nforward = orders\n" + "".join(
             "[forward %s]\nurl = %s\nevent_type = %s\n" % (name, self.url, types) for name, types in (("refunds", "refund.*"), ("orders", "order.*"))))
         self.deliver(event("evt_1"))
         key = self.dispatch()[0].headers["Hookonce-Key"]
@@ -179,12 +177,12 @@ class LiveRoute(Forward):
     def test_nothing_is_sent_unrecorded(self):
         self.forwarded()
         self.db.sql("ALTER TABLE hookonce_history ADD CHECK (false)")
-        run = self.operator("send", "--event", "evt_1", "--url", self.url, env=hook.environment())
+        run = self.hookonce("send", "--event", "evt_1", "--url", self.url, code=None)
         self.assertIn("nothing was sent: a request to the route of forward app must be recorded", run.stderr)
         self.assertEqual((run.returncode > 0, len(self.app.requests)), (True, 1))
 
     @hook.long
     def test_check_route_is_recorded(self):
         self.forwarded("once = on")
-        self.operator("check-route", "--event", "evt_1", "--forward", "app", "--yes", env=hook.environment(), timeout=hook.PATIENCE)
+        self.hookonce("check-route", "--event", "evt_1", "--forward", "app", "--yes", code=None)
         self.assertEqual(self.records(), ["sent directly to app with another key"])

@@ -14,7 +14,7 @@ class SignedKey(Forward):
         return [secret for secret in (hook.SECRET, "whsec_next", SINK_SECRET, NEW_SINK_SECRET) if key_is_signed(request, secret)]
 
     def trial(self, *args, **variables):
-        run = self.operator(*args, env=hook.environment(**variables), timeout=hook.PATIENCE)
+        run = self.hookonce(*args, code=None, **variables)
         self.assertEqual(run.returncode, 0, run)
         return self.signers(self.app.requests[-1])
 
@@ -38,7 +38,7 @@ class SignedKey(Forward):
 
     @hook.long
     def test_test_commands_sign_as_the_dispatcher_would(self):
-        self.configure("%sforward = plain\nforward = own\n%s%s" % (STRIPE, self.sink("plain"), self.sink("own", "secret = " + SINK_SECRET)))
+        self.write_conf("%sforward = plain\nforward = own\n%s%s" % (STRIPE, self.sink("plain"), self.sink("own", "secret = " + SINK_SECRET)))
         self.deliver(event("evt_1"))
         path = os.path.join(hook._scratch, self.db.name + ".json")
         with open(path, "wb") as file:

@@ -23,7 +23,7 @@ class Settings(Forward):
 
     def to_url(self, *keys, url=None):
         """Configures forward = URL, with its settings in the endpoint's section."""
-        self.configure("%sforward = %s\n%s\n" % (STRIPE, url or self.app.url, "\n".join(keys)))
+        self.write_conf("%sforward = %s\n%s\n" % (STRIPE, url or self.app.url, "\n".join(keys)))
 
     def receiver(self, *args, **more):
         r = Route(*args, **more)
@@ -34,7 +34,7 @@ class Settings(Forward):
         return self.db.one("SELECT last_error FROM hookonce_forwards")
 
     def doctor(self):
-        return self.operator("doctor", "--sinks", env=hook.environment(), timeout=hook.PATIENCE).stdout
+        return self.hookonce("doctor", "--sinks", code=None).stdout
 
 
 class UrlSection(Settings):
@@ -57,14 +57,14 @@ class UrlSection(Settings):
     def test_the_endpoints_own_keys_keep_their_meaning(self):
         keys = ["header = X-Signature", "secret = env:OWN", "type = body:kind", "url = https://shop.example/in", "header = Host: shop.example",
                 "forward_secret = env:NEW", "forward_secret = env:OLD", "forward = " + self.app.url]
-        self.configure("[endpoint billing]\npath = /in\nprovider = hmac\nid = body:id\nsigned = {url}{body}\n%s\n" % "\n".join(keys))
-        printed = self.operator("config", env=hook.environment(OWN="9f8e7d6c5b4a39281706", NEW="whsec_" + "QUJD" * 8, OLD="whsec_" + "REVG" * 8))
+        self.write_conf("[endpoint billing]\npath = /in\nprovider = hmac\nid = body:id\nsigned = {url}{body}\n%s\n" % "\n".join(keys))
+        printed = self.hookonce("config", code=None, OWN="9f8e7d6c5b4a39281706", NEW="whsec_" + "QUJD" * 8, OLD="whsec_" + "REVG" * 8)
         self.assertEqual((printed.returncode, sorted(line for line in printed.stdout.splitlines() if line.split(" ")[0] in
                                                      ("header", "secret", "type", "url", "forward_secret", "forward"))), (0, sorted(keys)), printed.stderr)
 
     def test_once_of_an_endpoint_is_the_default_of_its_forwards(self):
-        self.configure("%sonce = on\nforward = %s\nforward = named\nforward = plain\n%s%s"
-                       % (STRIPE, self.app.url, self.sink("named"), self.sink("plain", "once = off")))
+        self.write_conf("%sonce = on\nforward = %s\nforward = named\nforward = plain\n%s%s"
+                        % (STRIPE, self.app.url, self.sink("named"), self.sink("plain", "once = off")))
         self.assertIn("once = on\n", self.cli("config").split("\n[sink")[0])
         self.deliver(event("evt_1"))
         self.dispatch()  # the application confirms nothing
@@ -77,10 +77,10 @@ class UrlSection(Settings):
         secret.write_text(hook.SECRET)
         for forward, keys in ((url, ""), (url, "type = http\nurl = " + url), ("billing", "url = " + url)):
             with self.subTest(forward=forward, keys=keys):
-                self.configure("[sink billing]\n%s\norder = all\nrate = 600 per minute\nheader = X-Forwarded-Proto: https\n%sforward = %s\n"
-                               % (keys, STRIPE.replace(hook.SECRET, "file:%s" % secret), forward))
+                self.write_conf("[sink billing]\n%s\norder = all\nrate = 600 per minute\nheader = X-Forwarded-Proto: https\n%sforward = %s\n"
+                                % (keys, STRIPE.replace(hook.SECRET, "file:%s" % secret), forward))
                 printed = self.cli("config")
-                self.configure(printed[printed.index("[endpoint"):])
+                self.write_conf(printed[printed.index("[endpoint"):])
                 self.assertEqual(self.settings(self.cli("config")), self.settings(printed))
                 self.assertLessEqual({"type = http", "rate = 600/min", "concurrency = 16"}, self.settings(printed))
 
@@ -121,8 +121,8 @@ class UrlSection(Settings):
     def test_tenants(self):
         (self.files / "acme").touch(0o600)
         (self.files / "acme").write_text(hook.SECRET)
-        self.configure("[endpoint billing]\npath = /t/{tenant}\nprovider = stripe\nsecret = file:%s/{tenant}\nforward = %s/{tenant}\n"
-                       "[sink billing]\nheader = Host: shop.example\n" % (self.files, self.app.url))
+        self.write_conf("[endpoint billing]\npath = /t/{tenant}\nprovider = stripe\nsecret = file:%s/{tenant}\nforward = %s/{tenant}\n"
+                        "[sink billing]\nheader = Host: shop.example\n" % (self.files, self.app.url))
         self.deliver(event("evt_1"), path="/t/acme")
         self.assertEqual([(r.path, r.headers["Host"]) for r in self.dispatch()], [("/acme", "shop.example")])
 
@@ -143,7 +143,7 @@ class Advice(Settings):
 
     @hook.slow
     def test_timeout_of_a_command(self):
-        self.configure(STRIPE + "forward = job\n[sink job]\ntype = exec\ncommand = sleep 600\ntimeout = 100ms\n")
+        self.write_conf(STRIPE + "forward = job\n[sink job]\ntype = exec\ncommand = sleep 600\ntimeout = 100ms\n")
         self.deliver(event("evt_1"))
         self.dispatch("--max-attempts", "1")
         self.assertEqual(self.error(), "timed out after 100 ms; to allow more time, set a longer timeout in [sink job]")
@@ -223,20 +223,20 @@ class Proxy(Settings):
     def run_behind_proxy(self, *args, variable="http_proxy"):
         """Returns the URLs that the proxy was asked for."""
         proxy = self.receiver()
-        run = self.operator(*args, env=hook.environment(**{variable: proxy.url}), timeout=hook.PATIENCE)
+        run = self.hookonce(*args, code=None, **{variable: proxy.url})
         self.assertEqual(run.returncode, 0, run)
         return [request.path for request in proxy.requests]
 
     def test_loopback_is_reached_directly(self):
         hosts = ("127.0.0.1", "LOCALHOST", "app.localhost", "user:password@127.1")
-        self.configure(STRIPE + "".join("forward = s%d\n" % n for n in range(len(hosts))) + "".join(
+        self.write_conf(STRIPE + "".join("forward = s%d\n" % n for n in range(len(hosts))) + "".join(
             "[sink s%d]\nurl = http://%s:%d/\n" % (n, host, self.app.server_port) for n, host in enumerate(hosts)))
         self.deliver(event("evt_1"))
         self.assertEqual(self.run_behind_proxy("dispatch", "--drain"), [])
         self.assertEqual(len(self.app.requests), len(hosts))
 
     def test_alerts_too(self):
-        self.configure(STRIPE + "[alerts]\nwebhook = %s\n" % self.app.url)
+        self.write_conf(STRIPE + "[alerts]\nwebhook = %s\n" % self.app.url)
         self.assertEqual(self.run_behind_proxy("alerts", "test", variable="all_proxy"), [])
         self.assertEqual(len(self.app.requests), 1)
 

@@ -65,7 +65,7 @@ class Table(Forward):
                      "both": "forward = one\nforward = two\n[forward one]\nurl = {0}/1\n[forward two]\nurl = {0}/2".format(self.app.url)}
         self.sections = "".join("[endpoint {0}]\npath = /{0}\nprovider = stripe\nsecret = {1}\nmode = async\n{2}\n".format(name, hook.SECRET, lines)
                                 for name, lines in endpoints.items())
-        self.configure(self.sections)
+        self.write_conf(self.sections)
         self.hold_retries()
         self.reach_states()
 
@@ -75,7 +75,7 @@ class Table(Forward):
             self.deliver(event(name, "handled" if endpoint in ("fn", "halted") else "other"), path="/" + endpoint)
 
     def work(self, max_attempts):
-        self.cli("worker", "--drain", "--max-attempts", str(max_attempts))
+        self.drain_queue("--max-attempts", str(max_attempts))
 
     def reach_states(self):
         self.arrive("fn-processed", "fn-dead", "fn-retried", "fn-skipped", "halted-dead-forward", "app-delivered", "app-dead", "app-retried",
@@ -107,13 +107,13 @@ class Table(Forward):
         original.flush_statistics()
         original.session.close()
         self.db = hook.Database(options="TEMPLATE " + original.name)
-        self.configure(self.sections)
+        self.write_conf(self.sections)
         try:
             yield
         finally:
             self.db.close()
             self.db = original
-            self.configure(self.sections)
+            self.write_conf(self.sections)
 
     def changed_by(self, *args):
         """The events whose history has the action."""
@@ -131,10 +131,10 @@ class Table(Forward):
             self.assertEqual(self.listed("--state", state), events_in(state), state)
         for state in FORWARD_STATES:
             self.assertEqual(sorted(row["source_event_id"] for row in self.rows("forward", "list", "--state", state)), forwards_in(state), state)
-        status = self.operator("status", env=hook.environment()).stdout
+        status = self.hookonce("status", code=None).stdout
         self.assertEqual([int(re.search(r"(?m)^%s +(\d+) " % label, status)[1]) for label in ("pending", "dead-lettered")],
                          [len(events_in("waiting", "failing")), len(events_in("resting"))])
-        findings = json.loads(self.operator("causes", "--json", env=hook.environment()).stdout)
+        findings = json.loads(self.hookonce("causes", "--json", code=None).stdout)
         failures = collections.Counter()
         for finding in findings:
             failures[finding["forward_endpoint"] or finding["subject"]] += finding["count"] * (finding["cause"] is not None)
@@ -153,8 +153,8 @@ class Table(Forward):
             for state in "failing", "resting":
                 self.assertEqual(self.changed_by("forward", verb, "--state", state), forwards_in(state), (verb, state))
         self.assertIn(": 5 retrying, 5 dead-lettered. Continue?",
-                      self.operator("retry", env=hook.environment(), input="").stdout)
-        self.assertIn(": 7 pending, 6 retrying, 4 dead-lettered, 1 blocked. Continue?", self.operator("forward", "skip", env=hook.environment(), input="").stdout)
+                      self.hookonce("retry", code=None, input="").stdout)
+        self.assertIn(": 7 pending, 6 retrying, 4 dead-lettered, 1 blocked. Continue?", self.hookonce("forward", "skip", code=None, input="").stdout)
 
     @hook.long
     def test_a_held_event_shows_why_and_until_when(self):
@@ -177,7 +177,7 @@ class Table(Forward):
 
 class Content(Forward):
     def test_an_empty_body_is_a_body(self):
-        self.configure("[endpoint hooks]\npath = /hooks\nprovider = hmac\nsecret = k3y\nheader = X-Sign\nid = header:X-Id\ntype = header:X-Event\n")
+        self.write_conf("[endpoint hooks]\npath = /hooks\nprovider = hmac\nsecret = k3y\nheader = X-Sign\nid = header:X-Id\ntype = header:X-Event\n")
         request = hook.variables(b"{}", path="/hooks", headers={"X-Sign": hmac.digest(b"k3y", b"{}", "sha256").hex(), "X-Id": "empty", "X-Event": "changed"})
         self.assertAnswer(hook.cgi(self.env, request, b"{}"), 200, "ignored")
         for purged in False, True:

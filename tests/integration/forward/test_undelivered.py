@@ -55,13 +55,12 @@ class Rows(Forward):
     def assertApplied(self, *ids):
         """What the route has applied since the last call. Failed forwards get another attempt first."""
         self.db.sql("UPDATE hookonce_queue SET available_at = now() WHERE available_at BETWEEN now() AND now() + interval '1 hour'")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.applied, list(ids))
         self.applied.clear()
 
     def shows(self, command, *args, term=None, text="", code=0):
-        run = self.operator(*command.split(), *args, env=self.env, timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, code, run)
+        run = self.hookonce(*command.split(), *args, code=code)
         for expected in term or "", text:
             self.assertIn(expected, run.stdout)
         self.shown |= {command, term} - {None}
@@ -92,7 +91,7 @@ class Rows(Forward):
         hook.server_session(self.db.server).run("ALTER DATABASE %s ALLOW_CONNECTIONS %s" % (self.db.name, allowed))
 
     def acme(self, *keys):
-        self.configure(ACME + "\n".join(keys) + "\nforward = app\n" + self.sink("app"))
+        self.write_conf(ACME + "\n".join(keys) + "\nforward = app\n" + self.sink("app"))
 
     def post(self, word, **members):
         body = json.dumps({"type": "opened", **members}).encode()
@@ -161,7 +160,7 @@ class Rows(Forward):
         os.truncate(corrupt, os.path.getsize(corrupt) // 2)
         self.deliver(event("evt_whole"), "spooled")
         self.connections(True)
-        self.configure(top + "\n" + STRIPE.replace("endpoint billing", "endpoint other") + "forward = app\n" + self.sink("app"))
+        self.write_conf(top + "\n" + STRIPE.replace("endpoint billing", "endpoint other") + "forward = app\n" + self.sink("app"))
         self.assertApplied()
         self.shows("causes", term="spool_failing", text="2 in bad/")
         self.forward(top=top, endpoint=self.api_keys)
@@ -257,7 +256,7 @@ class Rows(Forward):
         self.assertRow()
 
     def test_unmatched(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(event("early"), "ignored")
         for name, key in ("when", "when = body:id other"), ("type", "event_type = order.payd"):
             self.forward(key)
@@ -328,7 +327,7 @@ class Rows(Forward):
                  "moved": STRIPE.replace("endpoint billing", "endpoint other") + "forward = app\n" + self.sink("app")}
         for name, text in edits.items():
             self.deliver(event(name))
-            self.configure(text)
+            self.write_conf(text)
             self.assertApplied()
             self.shows("causes", term="forwards_orphaned")
             self.forward()
@@ -339,8 +338,8 @@ class Rows(Forward):
         secret = self.dir + "/acme"
         with open(os.open(secret, os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
             f.write(hook.SECRET)
-        self.configure("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/{tenant}\nforward = app\n%s"
-                       % (self.dir, self.sink("app")))
+        self.write_conf("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/{tenant}\nforward = app\n%s"
+                        % (self.dir, self.sink("app")))
         self.deliver(event("evt_1"), path="/acme")
         os.rename(secret, secret + ".old")
         self.assertEqual(self.sent("--max-attempts", "1"), [])
@@ -401,7 +400,7 @@ class Rows(Forward):
         self.cli("erase", "a@example.org", "--unprocessed", "--yes")
         for name, members in ("unmatched", {}), ("dead", {}), ("erased", {"email": "a@example.org"}):
             self.shows("show", name, term="redacted")
-            self.assertEqual(self.operator("retry", "--ignored", name, "--yes", env=self.env).returncode, 1)
+            self.assertEqual(self.hookonce("retry", "--ignored", name, "--yes", code=None).returncode, 1)
             self.deliver(event(name, **members), "duplicate")
         self.cli("forward", "app", "--since", "1h", "--yes")
         self.assertApplied()

@@ -10,4 +10,4 @@ class Unrouted(Forward):
         self.assertEqual(self.sent(), ["evt_1"])
         self.assertIn("HOOKONCE OK", self.cli("status", "--check"))
         self.forward("[sink mail]", "type = stdout", "event_type = Typo")
-        self.assertIn("[messages_unrouted]", self.operator("status", "--check").stdout)
+        self.assertIn("[messages_unrouted]", self.hookonce("status", "--check", code=None).stdout)

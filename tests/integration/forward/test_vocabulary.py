@@ -39,7 +39,7 @@ class Vocabulary(Forward):
         """Returns their output."""
         printed = ""
         for command in commands:
-            run = self.operator(*command.split(), env=hook.environment(), timeout=hook.PATIENCE)
+            run = self.hookonce(*command.split(), code=None)
             self.assertNotRegex(run.stderr, "is not a valid option|unknown command", command)
             self.read(command, run.stdout + run.stderr)
             printed += run.stdout + run.stderr
@@ -69,7 +69,7 @@ class Vocabulary(Forward):
         self.browse()
 
     def site(self, *keys):
-        self.configure("dashboard_operators = admin\n%sforward = %s/stripe\n%s\n" % (STRIPE, self.app.url, "\n".join(keys)))
+        self.write_conf("dashboard_operators = admin\n%sforward = %s/stripe\n%s\n" % (STRIPE, self.app.url, "\n".join(keys)))
 
     def arrive(self, number):
         self.assertAnswer(self.cgi(event("evt_%d" % number, data={"object": {"id": "in_%d" % number, "customer": "cus_1"}})), 200)
@@ -110,20 +110,20 @@ class Vocabulary(Forward):
         for settings in "forward_secret = file:/nonexistent", "once = maybe", "[forward app]\nother = 1":
             self.site(settings)
             self.look("dispatch --drain")
-        self.configure("dashboard_operators = admin\n%sforward = app\n[forward app]\nurl = %s\n" % (STRIPE, self.app.url))  # renamed too early
+        self.write_conf("dashboard_operators = admin\n%sforward = app\n[forward app]\nurl = %s\n" % (STRIPE, self.app.url))  # renamed too early
         self.look("dispatch --drain")
 
     @hook.slow
     def test_a_forward_with_a_section(self):
-        self.configure("dashboard_operators = admin\n%sforward = app\n[forward app]\nurl = %s\nevent_type = order.*\nwhen = body:other 1\n"
-                       "order = body:data.object.id\nlatest = on\n" % (STRIPE, self.app.url))
+        self.write_conf("dashboard_operators = admin\n%sforward = app\n[forward app]\nurl = %s\nevent_type = order.*\nwhen = body:other 1\n"
+                        "order = body:data.object.id\nlatest = on\n" % (STRIPE, self.app.url))
         self.arrive(1)
         self.look("dispatch --drain", "forward app --since 1h --yes", "forward app --since 1h --skip --yes")
 
     @hook.slow
     def test_wrong_settings(self):
         for settings in WRONG_SETTINGS:
-            self.configure(STRIPE + settings.format(url=self.app.url) + "\n")
+            self.write_conf(STRIPE + settings.format(url=self.app.url) + "\n")
             self.run_all("config", "doctor", "dispatch --drain")
 
     def test_an_unlisted_success_and_its_erasure(self):

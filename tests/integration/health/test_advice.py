@@ -13,13 +13,13 @@ class MissingPrograms(health_case.Case):
         finding, = self.findings()
         self.assertIn("no dispatcher is running", finding["error"])
         self.assertNotIn("worker", finding["advice"])
-        self.assertRegex(self.run_("doctor").stdout, "dispatchers +none running")
+        self.assertRegex(self.hookonce("doctor", code=None).stdout, "dispatchers +none running")
 
     @hook.long
     def test_overdue_work_beside_cron(self):
         self.configure("mode = async\n" + self.sink)
         self.pay()
-        self.ok("worker", "--drain")
+        self.drain_queue()
         self.pay()
         self.db.sql("UPDATE webhook_inbox SET available_at = now() - interval '1 hour';"
                     "INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, created_at) VALUES ('a', 'a', 'A', '{}', now() - interval '1 hour')")
@@ -29,13 +29,13 @@ class MissingPrograms(health_case.Case):
 
     def test_a_spooling_sync_endpoint_needs_a_worker(self):
         self.configure(top=self.spool)
-        self.assertNotRegex(self.run_("doctor").stdout, "workers +none running")
+        self.assertNotRegex(self.hookonce("doctor", code=None).stdout, "workers +none running")
         self.configure("spool = on", top=self.spool)
-        self.assertRegex(self.run_("doctor").stdout, "workers +none running")
+        self.assertRegex(self.hookonce("doctor", code=None).stdout, "workers +none running")
 
     def test_a_misspelled_endpoint_is_not_healthy(self):
         self.assertEqual(self.ok("causes", "--endpoint", "billing"), "no problems found\n")
-        run = self.run_("causes", "--endpoint", "biling")
+        run = self.hookonce("causes", "--endpoint", "biling", code=None)
         self.assertEqual((run.stdout, run.stderr), ("", "hookonce: the configuration has no endpoint biling; its endpoints: billing\n"))
 
     def test_reconcile_needs_an_api_key(self):
@@ -72,9 +72,9 @@ class RemovedForward(health_case.Case):
         self.sink_status = 500
         for event, options in (b"evt_1", ("--max-attempts", "1")), (b"evt_2", ()):
             self.assertAnswer(self.cgi(b'{"id": "%s", "type": "order.paid"}' % event), 200, "accepted")
-            self.run_("dispatch", "--drain", *options)
+            self.hookonce("dispatch", "--drain", *options, code=None)
             self.configure()
-            said = self.run_("causes").stdout
+            said = self.hookonce("causes", code=None).stdout
             self.assertEqual(("forwards_orphaned" in said, "retries by itself" in said), (True, False), said)
             self.assertIn("no endpoint has the forward crm any more", said)
             self.configure("forward = crm\n" + self.sink)

@@ -117,7 +117,7 @@ class Channels(alert_case.Case):
 
     def test_test_alert(self):
         self.alerts("command = echo no pager >&2; exit 3\n" + self.webhook + self.heartbeat, database=NOWHERE)
-        run = self.run_("alerts", "test")
+        run = self.hookonce("alerts", "test", code=None)
         self.assertEqual((run.returncode, run.stdout), (1, "command: sent\nwebhook: sent\nheartbeat: sent\n"))
         self.assertIn("command2 failed: exit status 3: no pager", run.stderr)
         self.assertIn("Test alert", self.texts()[0])
@@ -125,12 +125,12 @@ class Channels(alert_case.Case):
     def test_redirect(self):
         self.alerts(self.webhook)
         self.chat.answer = lambda request: 302
-        self.assertIn("HTTP 302: redirects are not followed; use the final URL", self.run_("alerts", "test").stderr)
+        self.assertIn("HTTP 302: redirects are not followed; use the final URL", self.hookonce("alerts", "test", code=None).stderr)
 
     @hook.slow
     def test_hung_command(self):
         self.configure("[alerts]\ncommand = sleep 600\ntimeout = 100ms")
-        self.assertIn("timed out", self.run_("alerts", "test").stderr)
+        self.assertIn("timed out", self.hookonce("alerts", "test", code=None).stderr)
 
     @hook.slow
     def test_urls_are_secrets(self):
@@ -144,7 +144,7 @@ class Channels(alert_case.Case):
         self.env["CHAT"] = self.chat.url + "\n"
         self.ok("alerts", "test")
         os.chmod(self.write("database = dbname=x\n[endpoint e]\n[alerts]\n" + self.webhook), 0o644)
-        self.assertIn("world-readable", self.run_("config").stderr)
+        self.assertIn("world-readable", self.hookonce("config", code=None).stderr)
 
     @hook.slow
     def test_errors_stay_in_the_section(self):
@@ -152,7 +152,7 @@ class Channels(alert_case.Case):
                      *("webhook = " + separator.join([self.chat.url + "/a"] * 2) for separator in (" ", ",")),
                      "smtp = smtp://127.0.0.1", "via_healthz = on", "flap_window = soon", "command = true\n" * 8):
             self.alerts(line)
-            run = self.run_("config")
+            run = self.hookonce("config", code=None)
             self.assertEqual(run.returncode, 3, line)
             self.assertRegex(run.stderr, r"\.conf:\d+: ")
         self.pay()
@@ -160,4 +160,4 @@ class Channels(alert_case.Case):
 
     def test_without_the_section(self):
         self.configure()
-        self.assertEqual((self.tick(), self.run_("alerts", "test").returncode), ([], 3))
+        self.assertEqual((self.tick(), self.hookonce("alerts", "test", code=None).returncode), ([], 3))

@@ -120,7 +120,7 @@ class Lifecycle(alert_case.Case):
         self.chat.answer = lambda request: (404, {}, b"no such hook " + request.path.encode())
         self.assertEqual([self.tick(code=1) for _ in range(3)], [["opened database_unavailable"], ["opened alerts_failing"], []])
         self.assertEqual((len(self.chat.requests), self.server.requests), (3, []))
-        for text in (self.last.stderr, self.ok("alerts"), self.run_("causes").stdout, (self.state / "alerts.json").read_text()):
+        for text in (self.last.stderr, self.ok("alerts"), self.hookonce("causes", code=None).stdout, (self.state / "alerts.json").read_text()):
             self.assertIn("HTTP 404", text)
             self.assertNotRegex(text, "T0123456|lowercase|XyZ")
         self.elapse(300)
@@ -234,9 +234,9 @@ class Snoozes(alert_case.Case):
     @hook.slow
     def test_bad_input(self):
         for args in ((), ("nonsense",), ("all", ""), ("all", "a", "b"), ("all", "--for", "soon"), ("all", "--for", "400d")):
-            run = self.run_("alerts", "snooze", *args)
+            run = self.hookonce("alerts", "snooze", *args, code=None)
             self.assertEqual((run.returncode, run.stderr.count("\n")), (2, 1), run)
-        self.assertEqual(self.run_("alerts", "unsnooze", "all").returncode, 1)
+        self.assertEqual(self.hookonce("alerts", "unsnooze", "all", code=None).returncode, 1)
         self.assertEqual(json.loads(self.ok("alerts", "--json"))["snoozes"], [])
 
 
@@ -264,7 +264,7 @@ class Hosts(alert_case.Case):
                 for stamp in self.out.parent.rglob("*.stamp"):
                     os.utime(stamp, (1, 1))
         self.assertEqual(self.server.requests, [])
-        self.assertRegex(self.run_("doctor").stdout, "FAILED.*cannot use the state")
+        self.assertRegex(self.hookonce("doctor", code=None).stdout, "FAILED.*cannot use the state")
 
     @unittest.skipUnless(os.geteuid() == 0, "needs two users")
     def test_two_users_share_the_configurations_group(self):

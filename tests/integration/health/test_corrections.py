@@ -73,7 +73,7 @@ class Sinks(Case):
         self.deliver(self.next_event("order.sent"))  # waits for the dispatcher, and must not be superseded by a skipped event
         self.deliver(self.next_event())
         self.forward("event_type = order.sent, order.paid", *latest)
-        self.assertEqual(self.run_("forward", "crm", "--since", "1d", "--skip", "--yes").returncode, 2)
+        self.assertEqual(self.hookonce("forward", "crm", "--since", "1d", "--skip", "--yes", code=None).returncode, 2)
         self.assertIn("1 skipped for crm", self.dismiss(self.assertMissed("forward_missing", 1)))
         self.assertIn("nothing to forward", self.ok("forward", "crm", "--since", "1d", "--yes"))
         self.assertEqual((self.received(), self.codes()), (["evt_1"], []))
@@ -138,7 +138,7 @@ class Bindings(Case):
                 self.db.sql(correction)
                 self.deliver(self.next_event("abcde"[n] + ".paid"))
                 self.follow(self.assertMissed("handler_unmatched", 1))
-                self.ok("worker", "--drain")
+                self.drain_queue()
                 self.assertEqual(self.db.count("webhook_inbox", "outcome <> 'processed'"), 0)
         self.assertEqual(self.codes(), [])
 

@@ -79,7 +79,7 @@ class TestEvents(health_case.Case):
         return answer.status, {k: v for k, v in answer.headers.items() if k.startswith("hookonce")}, answer.body
 
     def trigger(self, event_id="evt_1"):
-        return self.run_("trigger", "--url", self.site.url + hook.PATH, "--id", event_id, "stripe", "customer.created")
+        return self.hookonce("trigger", "--url", self.site.url + hook.PATH, "--id", event_id, "stripe", "customer.created", code=None)
 
     def break_handler(self):
         self.handler("INSERT INTO signups_typo VALUES (1)", "customer.created")
@@ -143,7 +143,7 @@ class TestEvents(health_case.Case):
         self.deliver = self.responder().request
         for event_id in "evt_1", "evt_2":
             self.trigger(event_id)
-            hook.wait_for(lambda: TYPO in self.run_("show", event_id).stdout)
+            hook.wait_for(lambda: TYPO in self.hookonce("show", event_id, code=None).stdout)
 
     @hook.slow
     def test_a_tenant_gets_no_details_but_the_operator_at_once(self):
@@ -154,9 +154,9 @@ class TestEvents(health_case.Case):
                     "INSERT INTO webhook_handlers VALUES ('stripe', 'customer.created', 'typo(jsonb, jsonb)')")
         self.deliver = self.responder().request
         for event_id in "evt_1", "evt_2":
-            run = self.run_("trigger", "--url", self.site.url + "/shops/ann", "--endpoint", "shops/ann", "--id", event_id, "stripe", "customer.created")
+            run = self.hookonce("trigger", "--url", self.site.url + "/shops/ann", "--endpoint", "shops/ann", "--id", event_id, "stripe", "customer.created", code=None)
             self.assertEqual((run.returncode, TYPO in run.stderr, "hookonce show " + event_id in run.stderr), (1, False, True), run)
-            hook.wait_for(lambda: TYPO in self.run_("show", event_id).stdout)
+            hook.wait_for(lambda: TYPO in self.hookonce("show", event_id, code=None).stdout)
 
     @hook.slow
     def test_a_real_event_with_the_same_id_counts_and_gets_no_details(self):
@@ -178,11 +178,11 @@ class TestEvents(health_case.Case):
         self.configure("mode = async")
         self.break_handler()
         self.assertIn("hookonce show evt_1", self.trigger().stderr)
-        self.run_("worker", "--drain", "--max-attempts", "1")
+        self.drain_queue("--max-attempts", "1", code=None)
         self.assertExplained(TYPO, "events_dead")
         self.handler("NULL", "customer.created")
         self.follow(self.findings()[0])
-        self.ok("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.findings(), [])
 
     @hook.slow
@@ -196,7 +196,7 @@ class TestEvents(health_case.Case):
         self.configure("forward = %s/sink" % self.server.url)
         self.sink_status = 403
         self.assertIn("hookonce show evt_1", self.trigger().stderr)
-        self.run_("dispatch", "--drain", "--max-attempts", "1")
+        self.hookonce("dispatch", "--drain", "--max-attempts", "1", code=None)
         self.assertRegex(self.ask("", env=self.env).body.decode(), r"(?s)Pending events(<[^>]+>)+0<.*Dead-lettered events(<[^>]+>)+1<")
         self.assertExplained("HTTP 403", "messages_dead")
 
@@ -206,7 +206,7 @@ class TestEvents(health_case.Case):
         self.sink_status = 500
         self.hold_retries()
         self.trigger()
-        self.run_("dispatch", "--drain", "--max-time", "1s")
+        self.hookonce("dispatch", "--drain", "--max-time", "1s", code=None)
         self.assertIn("notice [messages_retrying]: fix the application; hookonce retries", self.ok("causes"))
         self.assertRegex(self.ask("", env=self.env).body.decode(), r"Pending events(<[^>]+>)+1<")
 
@@ -216,7 +216,7 @@ class TestEvents(health_case.Case):
         self.env["SUDO_USER"] = "anna"
         self.break_handler()
         self.assertIn("see sudo hookonce show evt_1", self.trigger().stderr)
-        self.run_("worker", "--drain", "--max-attempts", "1")
+        self.drain_queue("--max-attempts", "1", code=None)
         self.assertRegex(self.ok("causes"), r"\n +sudo hookonce retry --cause .*\n +if still needed: sudo hookonce skip ")
         self.assertAnswer(self.cgi(hook.paid("evt_2")), 200, "accepted")
         self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '1 hour', available_at = now() - interval '1 hour' WHERE NOT test")
@@ -235,5 +235,5 @@ class TestEvents(health_case.Case):
     @hook.slow
     def test_any_2xx_is_a_success(self):
         for self.sink_status, code in (201, 0), (202, 0), (302, 1), (500, 1):
-            run = self.run_("trigger", "--url", self.server.url + "/sink", "stripe", "customer.created")
+            run = self.hookonce("trigger", "--url", self.server.url + "/sink", "stripe", "customer.created", code=None)
             self.assertEqual((run.returncode, "see the log" in run.stderr), (code, self.sink_status == 500), run)

@@ -84,7 +84,7 @@ class Filters(health_case.Case):
         self.assertEqual(self.reported(), [])
         self.arrive("charge.succeeded", 1, {"currency": "usd"})
         self.assertReports("no event of the endpoint reaches a handler or a forward; arrived: customer.created (2), charge.succeeded (1)")
-        self.assertEqual([self.run_("status", "--check", "--warn-ignored", n).returncode for n in "34"], [1, 0])
+        self.assertEqual([self.hookonce("status", "--check", "--warn-ignored", n, code=None).returncode for n in "34"], [1, 0])
         self.filter("when = body:currency jpy", beside="")
         self.assertReports("arrived: usd (1)")
         self.arrive("invoice.paid", 1, outcome="processed")

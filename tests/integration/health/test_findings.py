@@ -41,7 +41,7 @@ def dispatch(t, status, *args):
     t.configure(t.sink)
     t.pay()
     t.sink_status = status
-    t.run_("dispatch", "--drain", *args)
+    t.hookonce("dispatch", "--drain", *args, code=None)
     t.sink_status = 200
 
 
@@ -54,7 +54,7 @@ def spool_payment(t):
 @scenario
 def config_unusable(t):
     t.configure(top="nonsense")
-    t.assertIn(t.conf + ":3", t.run_("status", "--check").stdout)
+    t.assertIn(t.conf + ":3", t.hookonce("status", "--check", code=None).stdout)
     yield "critical"
     yield t.configure()
 
@@ -85,7 +85,7 @@ def config_outdated(t):
 def alerts_failing(t):
     t.configure("[alerts]\nheartbeat = %s/sink\nstate = %s/alerts" % (t.server.url, t.dir))
     t.sink_status = 500
-    t.run_("alerts", "run")
+    t.hookonce("alerts", "run", code=None)
     yield "warning"
     t.sink_status = 200
     yield
@@ -146,7 +146,7 @@ def secret_placeholder(t):
 @scenario
 def database_unavailable(t):
     t.configure(database=t.db.url + "_typo")
-    t.assertIn('_typo" does not exist', t.run_("status", "--check").stdout)
+    t.assertIn('_typo" does not exist', t.hookonce("status", "--check", code=None).stdout)
     yield "critical"
     yield t.configure()
 
@@ -157,7 +157,7 @@ def check_slow(t):
     replace = "CREATE OR REPLACE VIEW webhook_worker_status AS "
     view = t.db.one("SELECT rtrim(pg_get_viewdef('webhook_worker_status'), ';')")
     t.db.sql(replace + view + " WHERE (SELECT pg_sleep(60) WHERE pg_cancel_backend(pg_backend_pid())) IS NOT NULL")
-    t.assertIn("[check_slow]: look for locks", t.run_("status").stdout)
+    t.assertIn("[check_slow]: look for locks", t.hookonce("status", code=None).stdout)
     yield "critical"
     yield t.db.sql(replace + view)
 
@@ -187,11 +187,11 @@ def schema_outdated(t):
             old.sql(f.read())
     t.configure(database=old.url)
     for command in ["status"], ["status", "--check"], ["causes"], ["doctor"]:
-        run = t.run_(*command)
+        run = t.hookonce(*command, code=None)
         t.assertNotEqual(run.returncode, 0)
         t.assertRegex(run.stdout, r" 12,? +\d+ is required: run hookonce migrate")
         t.assertNotRegex(run.stdout + run.stderr, "does not exist|cannot be checked|22P02")
-    t.assertEqual(json.loads(t.run_("status", "--json").stdout)["tables"], 12)
+    t.assertEqual(json.loads(t.hookonce("status", "--json", code=None).stdout)["tables"], 12)
     t.assertIn("\nhookonce_tables_version 12\n", t.ok("status", "--prometheus"))
     yield "critical"
     yield
@@ -374,7 +374,7 @@ def events_filtered(t):
     t.configure()
     t.pay()
     yield t.assertEqual(t.codes(), ["events_filtered"])
-    t.ok("worker", "--drain")
+    t.drain_queue()
     assert_booked(t, 2)
 
 
@@ -396,7 +396,7 @@ def events_retrying(t):
     t.age("10 min", "webhook_inbox", "received_at")
     yield "warning"
     yield t.handler("NULL")
-    t.ok("worker", "--drain")
+    t.drain_queue()
 
 
 @scenario
@@ -406,7 +406,7 @@ def events_dead(t):
     resolve_reviews(t)
     yield "warning"
     yield t.db.empty("webhook_handlers")
-    t.ok("worker", "--drain")
+    t.drain_queue()
     assert_booked(t, 1)
 
 
@@ -527,7 +527,7 @@ def handler_unmatched(t):
     t.assertAnswer(t.cgi(b'{"id": "evt_1", "type": "order.paid"}'), 200, "ignored")
     yield "warning"
     yield t.db.sql("UPDATE webhook_handlers SET event_type = 'order.paid'")
-    t.ok("worker", "--drain")
+    t.drain_queue()
     t.assertEqual(t.db.count("webhook_inbox", "outcome = 'processed'"), 1)
 
 
@@ -625,7 +625,7 @@ def spool_unusable(t):
 def spool_failing(t):
     spool_payment(t)
     t.db.sql("ALTER TABLE webhook_inbox ADD CONSTRAINT picky CHECK (false)")
-    t.ok("worker", "--drain")
+    t.drain_queue()
     yield "warning"
     yield t.db.sql("ALTER TABLE webhook_inbox DROP CONSTRAINT picky")
     assert_booked(t, 1)
@@ -664,7 +664,7 @@ class Findings(health_case.Case):
         self.pay()
         self.pay()
         resolve_reviews(self)
-        self.assertEqual([self.run_("status", "--check", "--crit-reviews", limit).returncode for limit in "23"], [2, 1])
+        self.assertEqual([self.hookonce("status", "--check", "--crit-reviews", limit, code=None).returncode for limit in "23"], [2, 1])
 
     def test_every_code_has_a_scenario_and_is_documented(self):
         def find(pattern, path):

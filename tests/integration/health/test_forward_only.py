@@ -24,7 +24,7 @@ class Site(alert_case.Case):
         return text
 
     def say(self, line, code=0):
-        run = self.run_(*shlex.split(line))
+        run = self.hookonce(*shlex.split(line), code=None)
         self.assertIn(run.returncode, range(2) if code is None else [code], run)
         return self.plain(run.stdout + run.stderr)
 
@@ -164,7 +164,7 @@ class Commands(Site):
         self.pay()
         self.sink_status = 500
         self.ok("dispatch", "--drain", "--max-attempts", "1")
-        self.assertIn("use hookonce outbox", self.run_("forward", "pause", "crm").stderr)
+        self.assertIn("use hookonce outbox", self.hookonce("forward", "pause", "crm", code=None).stderr)
         self.assertIn("such as app", self.say("forward pause billing", 2))
         self.assertEqual(self.ok("forward", "skip", "--forward", "crm", "--yes"), "no matching forwards\n")
         self.assertEqual(self.say("forward skip --yes"), "1 skipped\n")

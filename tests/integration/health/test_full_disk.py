@@ -11,7 +11,7 @@ CAUSE, REMEDY = "the database's disk is full", "enlarge the database's disk"
 
 class FullDisk(Forward):
     def output(self, *args):
-        run = self.operator(*args, env=hook.environment(), timeout=hook.PATIENCE)
+        run = self.hookonce(*args, code=None)
         return run.stdout + run.stderr
 
     @hook.long
@@ -21,7 +21,7 @@ class FullDisk(Forward):
         self.deliver(event("evt_1"), "spooled")
         self.assertRegex(self.output("causes"), "(?s)%s.*%s" % (CAUSE, REMEDY))
         self.db.sql("DROP FUNCTION fail CASCADE")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertNotIn(CAUSE, self.output("causes"))
         self.assertEqual(len(self.app.requests), 1)
 
@@ -34,7 +34,7 @@ class FullDisk(Forward):
     def test_purge(self):
         self.forward()
         self.deliver(event("evt_1"))
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '60 days', processed_at = now() - interval '60 days',"
                     " last_delivery_at = now() - interval '60 days'; DELETE FROM outbox;" + FULL)
         self.assertRegex(self.output("purge"), "%s.*%s" % (CAUSE, REMEDY))

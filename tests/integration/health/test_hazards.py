@@ -14,7 +14,7 @@ class Case(health_case.Case):
         """The findings, after asserting that doctor and the check fail together."""
         findings = [(f["code"], f["severity"]) for f in self.findings()]
         failed = any(severity != "ok" for _, severity in findings)
-        self.assertEqual([self.run_(*command).returncode != 0 for command in (["doctor"], ["status", "--check"])], [failed] * 2, findings)
+        self.assertEqual([self.hookonce(*command, code=None).returncode != 0 for command in (["doctor"], ["status", "--check"])], [failed] * 2, findings)
         return findings
 
 
@@ -29,7 +29,7 @@ class Outage(Case):
         self.assertEqual(self.ok("doctor", "--forwards").count("ok      billing        the application"), 2)
         self.library, self.sink_status = None, 500
         self.pay()
-        self.run_("dispatch", "--drain", "--max-time", "1s")
+        self.hookonce("dispatch", "--drain", "--max-time", "1s", code=None)
 
         self.assertRegex(self.ask("", env=self.env).body.decode(), "(?s)<title>hookonce: forwards are failing<.*>Forwards are failing</h1>")
         self.assertRegex(self.ok("status"), r"\nstatus +failing\n.*\n +notice \[messages_retrying\]")
@@ -118,4 +118,4 @@ class Hazards(Case):
     def test_an_api_key_without_its_api(self):
         self.configure("[endpoint code]\npath = /code\nprovider = github\nsecret = 0123456789abcdef\napi_key = ghp_1")
         self.assertViews(["config_section"], "warning")
-        self.assertEqual(self.run_("doctor").stdout.count("has no api"), 1)
+        self.assertEqual(self.hookonce("doctor", code=None).stdout.count("has no api"), 1)

@@ -34,10 +34,10 @@ class Cron(Case):
         for cause in "no scheduled run has been recorded", "the last scheduled run was":
             self.assertEqual(self.after(65 * MINUTE), [])
             self.assertEqual(self.after(15 * MINUTE), ["cron_missing"])
-            self.assertIn(cause, self.run_("doctor").stdout)
-            self.ok("worker", "--drain", "--max-time", "50s")
+            self.assertIn(cause, self.hookonce("doctor", code=None).stdout)
+            self.drain_queue("--max-time", "50s")
             self.assertEqual(self.after(0), [])
-            self.assertRegex(self.run_("doctor").stdout, "ok +cron.*the last scheduled run was")
+            self.assertRegex(self.hookonce("doctor", code=None).stdout, "ok +cron.*the last scheduled run was")
 
     def test_healthz_counts_but_no_delivery(self):
         def healthz():
@@ -55,16 +55,16 @@ class Cron(Case):
     def test_sync_needs_none(self):
         self.configure(top="drain = 20s\n" + self.spool)
         self.assertEqual(self.after(DAY), [])
-        self.ok("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.after(DAY), [])
 
     def test_daemon_needs_none(self):
         self.configure(self.sink, top="drain = 20s")
-        self.ok("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.after(DAY), ["cron_missing"])
         daemon = self.start("dispatch")
         hook.wait_for(lambda: self.db.count("webhook_workers", "daemon"))
-        self.ok("worker", "--drain")
+        self.drain_queue()
         self.age("1 day", "webhook_workers", "seen_at")
         self.assertEqual(self.codes(), [])
         daemon.terminate()
@@ -75,7 +75,7 @@ class Cron(Case):
 
     def test_rare_runs_for_a_serverless_database(self):
         self.configure(self.sink, top="idle_poll = 6h")
-        self.ok("worker", "--drain")
+        self.drain_queue()
         self.assertEqual((self.after(7 * HOUR), self.after(HOUR)), ([], ["cron_missing"]))
 
 
@@ -83,7 +83,7 @@ class Cron(Case):
 class Killed(Case):
     def after_cron(self, seconds):
         self.after(seconds)
-        self.ok("worker", "--drain")
+        self.drain_queue()
         return self.codes()
 
     def test_one_crash_is_no_finding(self):

@@ -38,7 +38,7 @@ class Roles(health_case.Case):
         self.run_as(self.web, "forward = %s/sink" % self.server.url)
 
     def seen_by(self, role):
-        run = self.run_("status", "--check", "--warn-ignored", "9", "--database", self.url(role))
+        run = self.hookonce("status", "--check", "--warn-ignored", "9", "--database", self.url(role), code=None)
         return run.returncode != 0, re.findall(r" \[(\w+)\],", run.stdout)
 
     def assertAllSee(self, *codes):
@@ -63,7 +63,7 @@ class RowLevelSecurity(Roles):
         self.db.sql(ENABLE)
         self.pay(500)
         self.assertEqual([self.seen_by(role) for role in (self.web, "postgres")], [(True, ["schema_unusable"])] * 2)
-        self.assertIn("row-level security hides rows of", self.run_("list").stderr)
+        self.assertIn("row-level security hides rows of", self.hookonce("list", code=None).stderr)
 
     @hook.slow
     def test_every_view_and_the_remedy(self):
@@ -74,7 +74,7 @@ class RowLevelSecurity(Roles):
         self.assertAllSee("schema_unusable")
         for command in ("list", "show evt_1", "find evt_1", "review", "outbox", "log", "dispatch --drain", "worker --drain",
                         "retry --endpoint billing --yes", "export", "purge"):
-            run = self.run_(*command.split())
+            run = self.hookonce(*command.split(), code=None)
             self.assertNotEqual(run.returncode, 0, run)
             self.assertIn("row-level security", run.stderr, command)
         self.follow_advice("row-level security hides")
@@ -106,7 +106,7 @@ class RowLevelSecurity(Roles):
                 self.db.sql("DROP POLICY IF EXISTS p ON webhook_inbox; DROP POLICY IF EXISTS hookonce ON webhook_inbox;"
                             "CREATE POLICY p ON webhook_inbox " + policy)
                 self.assertAllSee("schema_unusable")
-                self.assertIn("hides rows of webhook_inbox", self.run_("worker", "--drain").stderr)
+                self.assertIn("hides rows of webhook_inbox", self.drain_queue(code=None).stderr)
                 self.follow_advice(self.web)
 
     @hook.slow
@@ -122,7 +122,7 @@ class RowLevelSecurity(Roles):
         self.db.sql("ALTER TABLE webhook_inbox FORCE ROW LEVEL SECURITY")
         self.assertEqual(self.seen_by(owner), (True, ["schema_unusable"]))
         self.assertAllSee("schema_unusable")
-        self.assertIn("hides rows of hookonce_receipts", self.run_("export").stderr)
+        self.assertIn("hides rows of hookonce_receipts", self.hookonce("export", code=None).stderr)
         self.assertIn("evt_1", self.ok("list"))  # it reads the table, as a role that sees every row
         self.follow_advice(owner)
         self.assertIn("evt_1", self.ok("export"))
@@ -239,9 +239,9 @@ class Tampering(Roles):
         self.run_as(self.monitor)
         subprocess.run(["cp", "-p", self.conf, sites + "/shop.conf"], check=True)
         self.db.sql("ALTER TABLE hookonce_pauses ENABLE ROW LEVEL SECURITY")
-        run = self.run_("status", "--check", "--config", sites)
+        run = self.hookonce("status", "--check", "--config", sites, code=None)
         self.assertEqual((run.returncode, re.findall(r"\[(\w+)\]", run.stdout)), (3, ["schema_unusable"]), run)
-        self.assertIn('hookonce_status{site="shop"} 2', self.run_("status", "--prometheus", "--config", sites).stdout)
+        self.assertIn('hookonce_status{site="shop"} 2', self.hookonce("status", "--prometheus", "--config", sites, code=None).stdout)
 
 
 @hook.slow
@@ -283,5 +283,5 @@ class Metrics(health_case.Case):
         self.configure(database=env["DATABASE_URL"])
         answer = self.ask("metrics", env=self.env)
         self.assertEqual(answer.status, 200)
-        for text in answer.body.decode(), self.run_("status", "--prometheus").stdout:
+        for text in answer.body.decode(), self.hookonce("status", "--prometheus", code=None).stdout:
             self.assertEqual(re.findall(r"^hookonce_status (\d)", text, re.M), ["2"])

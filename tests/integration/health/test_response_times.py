@@ -10,7 +10,7 @@ import hook
 class Case(health_case.Case):
     def histogram(self):
         """Returns the values by bound, and as sum and count."""
-        run = self.run_("status", "--prometheus")
+        run = self.hookonce("status", "--prometheus", code=None)
         health_case.check_flushed(run.stderr)
         self.text = run.stdout
         found = re.findall(r'(?m)^hookonce_response_duration_seconds_(\w+){endpoint="billing"(?:,le="(.*)")?} (.*)', self.text)

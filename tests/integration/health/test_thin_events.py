@@ -73,7 +73,7 @@ class ThinEvents(health_case.Case):
         finding, = self.findings()
         self.assertEqual((finding["code"], finding["count"]), ("snapshots_missing", 1))
         self.follow(finding)
-        self.ok("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.codes(), [])
 
     @hook.slow

@@ -61,7 +61,7 @@ class Verdicts(health_case.Case):
     def test_explicit_threshold_counts_every_rejection(self):
         self.responses(*FORGED, "1 min", "1 min", each=5)
         self.responses(*GOOD, each=1000)
-        self.assertEqual([self.run_("status", "--check", *args).returncode for args in ([], ["--warn-refused=5"], ["--warn-refused=6"])], [0, 1, 0])
+        self.assertEqual([self.hookonce("status", "--check", *args, code=None).returncode for args in ([], ["--warn-refused=5"], ["--warn-refused=6"])], [0, 1, 0])
 
     def test_test_traffic_raises_nothing(self):
         self.responses(*FORGED, each=9)
@@ -99,7 +99,7 @@ class Verdicts(health_case.Case):
             self.receipts(1, "a.b", "X%04d failed" % n)
         self.assertIn("and 10 more", self.ok("causes"))
         self.assertIn("And 10 more.", self.page("").texts)
-        self.assertIn("22 more findings", self.run_("status", "--check").stdout)
+        self.assertIn("22 more findings", self.hookonce("status", "--check", code=None).stdout)
         self.assertIn('subject="shop"} 30\n', self.ok("status", "--prometheus"))
 
 
@@ -109,8 +109,8 @@ class MessagesOfTestEvents(health_case.Case):
             return hook.cgi(self.env, hook.variables(request.body, "POST", request.path, dict(request.headers)), request.body).status
         server = receiver.Receiver(relay)
         self.addCleanup(server.close)
-        self.run_("trigger", "stripe", "invoice.paid", "--url", server.url + hook.PATH)
-        self.ok("worker", "--drain")
+        self.hookonce("trigger", "stripe", "invoice.paid", "--url", server.url + hook.PATH, code=None)
+        self.drain_queue()
 
     @hook.slow
     def test_they_raise_nothing(self):
@@ -122,7 +122,7 @@ class MessagesOfTestEvents(health_case.Case):
         self.age_messages("1 hour")
         self.assertEqual(self.codes(), [])
         self.sink_status = 500
-        self.run_("dispatch", "--drain", "--max-attempts", "1")
+        self.hookonce("dispatch", "--drain", "--max-attempts", "1", code=None)
         self.assertEqual(self.db.count("hookonce_messages", "state = 'resting'"), 2)
         for findings in self.findings(), self.monitor_findings():
             self.assertEqual([(f["code"], f["severity"]) for f in findings], [("messages_dead", "ok")])
@@ -139,6 +139,6 @@ class MessagesOfTestEvents(health_case.Case):
         self.pay()
         self.configure(self.sink)
         self.sink_status = 500
-        self.run_("dispatch", "--drain", "--max-attempts", "1")
+        self.hookonce("dispatch", "--drain", "--max-attempts", "1", code=None)
         self.assertEqual(self.db.sql("SELECT test FROM outbox ORDER BY id"), [("t",), ("f",)])
         self.assertEqual(self.codes(), ["messages_dead"])

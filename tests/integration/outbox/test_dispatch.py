@@ -158,7 +158,7 @@ class Sinks(HeldRetries):
         """A message that no sink of this configuration takes waits for one that does, and is told; it holds up
         nothing behind it."""
         def told(count):
-            p = subprocess.run([hook.OPERATOR, "status", "--config", self.conf], capture_output=True, check=True, text=True)
+            p = self.hookonce("status")
             self.assertRegex(p.stdout, r"\(none\) +%d +no matching sink" % count)
         r = self.receiver()
         self.configure(paid=self.http(r, "event_type = Paid"))
@@ -199,14 +199,13 @@ class Sinks(HeldRetries):
                     put(self.db, "in_1", "InvoicePaid", aggregate_type="InvoicePaid")
                     self.configure(out=["type = stdout", "%s = %s" % (key, written)])
                     self.assertEqual(json.loads(self.drain()[0])["aggregate_id"], "in_1")
-                    printed = subprocess.run([hook.OPERATOR, "config"], env=self.env, capture_output=True, text=True, check=True).stdout
+                    printed = self.hookonce("config").stdout
                     self.assertEqual([line.split(" = ")[1] for line in printed.splitlines() if line.startswith(key)], read)
         for written, said in (("# InvoicePaid", "is empty"), (",", "is empty"), ('"InvoicePaid', "quotation mark"),
                               ("[OrderSent, InvoicePaid]", "bracket"), ("Invoice*Paid", "at its end"), (", ".join("ABCDEFGHIJKLMNOPQ"), "more than 16 patterns")):
             with self.subTest(written):
                 self.configure(out=["type = stdout", "event_type = " + written])
-                wrong = subprocess.run([hook.OPERATOR, "config"], env=self.env, capture_output=True, text=True)
-                self.assertEqual(wrong.returncode, 3)
+                wrong = self.hookonce("config", code=3)
                 self.assertRegex(wrong.stderr, ":9: event_type .*" + said)
 
     def test_no_sink(self):
@@ -369,8 +368,7 @@ class Failures(HeldRetries):
         listed = subprocess.check_output([hook.OPERATOR, "outbox", "--json", "--config", self.conf], text=True)
         self.assertEqual(listed.count("sink crm is gone until it is resumed: HTTP 410"), 5)
         r.answer = lambda request: 200
-        subprocess.run([hook.OPERATOR, "review", "resolve", self.db.one("SELECT id FROM webhook_reviews"), "--note", "it is back",
-                        "--config", self.conf], check=True, stdout=subprocess.DEVNULL)
+        self.hookonce("review", "resolve", self.db.one("SELECT id FROM webhook_reviews"), "--note", "it is back")
         self.again()
         self.drain()
         self.assertEqual((len(r.requests), len(other.requests), self.published()), (6, 5, 5))
@@ -381,7 +379,7 @@ class Failures(HeldRetries):
         self.configure(crm=self.http(crm), erp=self.http(other))
 
         def outbox(*args):
-            run = subprocess.run([hook.OPERATOR, "outbox", *args, "--config", self.conf], capture_output=True, text=True)
+            run = self.hookonce("outbox", *args, code=None)
             return run.stdout + run.stderr
         self.assertIn("has no sink CRM; its sinks: crm, erp\n", outbox("pause", "CRM"))
         self.assertIn("is resumed", outbox("resume", "CRM"))
@@ -562,9 +560,7 @@ class Hands(HeldRetries):
     """hookonce outbox, and what status says of it."""
 
     def run_(self, *args, code=0):
-        p = subprocess.run([hook.OPERATOR, *args, "--config", self.conf], env=hook.environment(), capture_output=True,
-                           text=True, stdin=subprocess.DEVNULL)
-        self.assertEqual(p.returncode, code, p.stdout + p.stderr)
+        p = self.hookonce(*args, code=code)
         return p.stdout + p.stderr
 
     def states(self, *args):
@@ -798,7 +794,7 @@ class Backlog(Dispatch):
         self.db.set_state("dead", "event_type = 'A'", attempts=20)
         self.db.set_deliveries("attempts = 19, last_error = 'HTTP 500'", "event_type = 'B'")
         self.assertEqual(self.drain()[0], "")
-        subprocess.run([hook.OPERATOR, "outbox", "skip", "webhook:evt_in_1:A", "--yes", "--config", self.conf], check=True, stdout=subprocess.DEVNULL)
+        self.hookonce("outbox", "skip", "webhook:evt_in_1:A", "--yes")
         out, log = self.drain()
         self.assertEqual((json.loads(out)["type"], "attempt=1" in log), ("B", True))
 
@@ -917,7 +913,7 @@ class Crashes(Dispatch):
 
         def impatient():
             while not over:
-                subprocess.run([hook.OPERATOR, "outbox", "retry", "--yes", "--config", self.conf], stdout=subprocess.DEVNULL)
+                self.hookonce("outbox", "retry", "--yes", code=None)
         person = threading.Thread(target=impatient)
         jobs = self.start("--jobs", "8", "--lease", "3s")
         person.start()

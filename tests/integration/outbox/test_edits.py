@@ -27,24 +27,20 @@ class Edits(Dispatch):
         self.drain()
         return [body["aggregate_id"] + body["type"] for body in (json.loads(request.body) for request in self.crm.requests)]
 
-    def cli(self, *args):
-        return subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
-
     def finding(self):
-        found = [f for f in json.loads(self.cli("causes", "--json").stdout) if f["code"] == "messages_orphaned"]
+        found = [f for f in json.loads(self.hookonce("causes", "--json", code=None).stdout) if f["code"] == "messages_orphaned"]
         return found[0] if found else None
 
     def skip_as_advised(self):
-        run = self.cli(*shlex.split(self.finding()["alternative"]), "--yes")
-        self.assertEqual(run.returncode, 0, run)
+        self.hookonce(*shlex.split(self.finding()["alternative"]), "--yes")
 
     @hook.long
     def test_changed_filter(self):
         self.edit("event_type = Sent")
         self.assertEqual(self.sent(), ["2Sent"])
-        self.assertEqual((self.finding()["subject"], self.finding()["count"], self.cli("status", "--check").returncode), ("crm", 1, 1))
-        self.cli("outbox", "pause", "crm")
-        self.cli("outbox", "resume", "crm")
+        self.assertEqual((self.finding()["subject"], self.finding()["count"], self.hookonce("status", "--check", code=None).returncode), ("crm", 1, 1))
+        self.hookonce("outbox", "pause", "crm", code=None)
+        self.hookonce("outbox", "resume", "crm", code=None)
         self.assertEqual(self.sent(), [])
         self.edit()
         self.assertEqual((self.sent(), self.finding(), len(self.mail.requests)), (["1Paid", "1Sent"], None, 3))
@@ -60,9 +56,9 @@ class Edits(Dispatch):
     def test_blocked_messages_are_withheld_too(self):
         self.edit("event_type = Other")
         self.sent()
-        codes = [f["code"] for f in json.loads(self.cli("causes", "--json").stdout)]
+        codes = [f["code"] for f in json.loads(self.hookonce("causes", "--json", code=None).stdout)]
         self.assertEqual((self.finding()["count"], "messages_retrying" in codes), (3, False))
-        self.assertIn("3 will stay withheld until", self.cli("outbox", "retry", "--yes").stderr)
+        self.assertIn("3 will stay withheld until", self.hookonce("outbox", "retry", "--yes", code=None).stderr)
         self.assertEqual(self.sent(), [])
 
     @hook.slow
@@ -76,15 +72,15 @@ class Edits(Dispatch):
     def test_removed_sink_is_skipped(self):
         self.edit(removed=True)
         self.skip_as_advised()
-        self.assertEqual((self.sent(), self.finding(), self.published(), self.cli("status", "--check").returncode), ([], None, 3, 0))
+        self.assertEqual((self.sent(), self.finding(), self.published(), self.hookonce("status", "--check", code=None).returncode), ([], None, 3, 0))
 
     @hook.slow
     def test_filter_holds_for_a_backlog_of_several_batches(self):
-        self.cli("outbox", "pause", "crm")
+        self.hookonce("outbox", "pause", "crm", code=None)
         self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)"
                     " SELECT 'Order', n, 'Paid', '{}' FROM generate_series(1, 1200) AS n")
         self.drain()
-        self.cli("outbox", "resume", "crm")
+        self.hookonce("outbox", "resume", "crm", code=None)
         self.db.sql("UPDATE hookonce_queue SET available_at = now() - message_id * interval '1 ms'")  # the last to be routed is the first due
         self.edit("event_type = Sent")
         self.assertEqual((self.sent(), self.finding()["count"]), (["2Sent"], 1201))
@@ -96,10 +92,10 @@ class Edits(Dispatch):
         for aggregate in "345":
             put(self.db, aggregate, "Paid")
         self.assertEqual(self.sent(), [])
-        causes = subprocess.run([hook.OPERATOR, "causes", "--json"], env=self.env, capture_output=True, text=True).stdout
+        causes = self.hookonce("causes", "--json", code=None).stdout
         remedy, = (finding["command"] for finding in json.loads(causes) if finding["code"] == "filter_unmatched")
         self.edit("event_type = Paid")
         listed = subprocess.check_output([hook.OPERATOR, "outbox", "--sink", "crm", "--state", "published,ignored", "--json"], env=self.env)
         self.assertEqual([row["aggregate_id"] + row["state"] for row in json.loads(listed)], ["1published", "3ignored", "4ignored", "5ignored"])
-        subprocess.run([hook.OPERATOR, *shlex.split(remedy), "--yes"], env=self.env, check=True, capture_output=True)
+        self.hookonce(*shlex.split(remedy), "--yes")
         self.assertEqual((self.sent(), len(self.mail.requests)), (["3Paid", "4Paid", "5Paid"], 6))

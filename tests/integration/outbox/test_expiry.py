@@ -29,20 +29,20 @@ class Messages(Forward):
 
     @hook.long
     def test_site_without_sinks(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.write(old=401, middle=31, new=29)
         self.purge(0, "--outbox", "500d")
         self.purge(1)
         self.purge(1, "--outbox", "30d")
         self.assertEqual(self.left(), ["middle redacted", "new"])
-        self.configure(STRIPE + self.sink("crm", SECRET))
+        self.write_conf(STRIPE + self.sink("crm", SECRET))
         self.assertEqual([request.headers["Idempotency-Key"] for request in self.dispatch()], ["new"])
 
     @hook.slow
     def test_only_what_no_sink_waits_for(self):
         self.forward()
         self.deliver(event("evt_1"))
-        self.configure(STRIPE + "forward = app\n" + self.sink("app") + self.sink("crm", SECRET, "event_type = wanted"))
+        self.write_conf(STRIPE + "forward = app\n" + self.sink("app") + self.sink("crm", SECRET, "event_type = wanted"))
         self.cli("outbox", "pause", "crm")
         self.cli("outbox", "pause", "app")
         self.write(wanted_queued=500, other_routed=500)
@@ -51,7 +51,7 @@ class Messages(Forward):
         self.db.sql("UPDATE outbox SET created_at = now() - interval '500 days' WHERE sink IS NOT NULL")
         with open(self.conf) as f:
             with_sinks = f.read()
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.purge(1, "--outbox", "30d")
         self.assertEqual(self.left(), ["wanted_queued", "wanted_unrouted", "other_unrouted", "other_young"])
         with open(self.conf, "w") as f:
@@ -66,7 +66,7 @@ class Messages(Forward):
         self.assertIn("no matching", self.cli("outbox", "skip", "--yes"))
         self.assertIn("1 skipped", self.cli("outbox", "skip", "a", "--yes"))
         self.assertIn("1 skipped", self.cli("outbox", "skip", "--state", "ignored", "--yes"))
-        self.configure(STRIPE + self.sink("crm", SECRET))
+        self.write_conf(STRIPE + self.sink("crm", SECRET))
         self.assertEqual(self.dispatch(), [])
 
 

@@ -185,8 +185,8 @@ class Tenants(Forward):
         for tenant in "ab":
             with open(os.open("%s/tenants/%s" % (self.dir, tenant), os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
                 f.write(hook.SECRET)
-        self.configure("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\n"
-                       "forward = %s/{tenant}\n" % (self.dir, self.app.url))
+        self.write_conf("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\n"
+                        "forward = %s/{tenant}\n" % (self.dir, self.app.url))
 
     def hold_tenant(self, response):
         self.app.answer = lambda request: response if request.path == "/a" else 200
@@ -200,7 +200,7 @@ class Tenants(Forward):
     def test_gone(self):
         self.hold_tenant(410)
         self.assertIn("forward shops/a is gone until it is resumed", self.cli("show", "2"))
-        findings = json.loads(self.operator("causes", "--json", env=hook.environment()).stdout)
+        findings = json.loads(self.hookonce("causes", "--json", code=None).stdout)
         self.assertEqual([(f["subject"], f["count"]) for f in findings if f["code"] == "sink_gone"], [("shops/a", 2)])
         self.cli("outbox", "resume", "shops/a")
         self.assertEqual(sorted(self.sent()), ["1", "2"])

@@ -19,8 +19,8 @@ class MaxAttempts(Forward):
             self.cli(*command)
 
     def test_key_wins_over_the_option_in_both_directions(self):
-        self.configure(STRIPE + "forward = few\nforward = many\nforward = usual\n" + self.sink("few", "max_attempts = 1")
-                       + self.sink("many", "max_attempts = 4") + self.sink("usual"))
+        self.write_conf(STRIPE + "forward = few\nforward = many\nforward = usual\n" + self.sink("few", "max_attempts = 1")
+                        + self.sink("many", "max_attempts = 4") + self.sink("usual"))
         self.deliver(event("evt_1"))
         self.fail_until_dead("dispatch", "--drain", "--max-attempts", "2")
         self.assertEqual(self.queue(), [("few", "dead", "1"), ("many", "dead", "4"), ("usual", "dead", "2")])
@@ -28,7 +28,7 @@ class MaxAttempts(Forward):
         self.assertEqual(self.db.count("webhook_reviews", "reason = 'message_undelivered'"), 3)
 
     def test_under_cron_and_in_the_endpoints_section(self):
-        self.configure(STRIPE + "forward = %s/app\nmax_attempts = 2\n" % self.app.url)
+        self.write_conf(STRIPE + "forward = %s/app\nmax_attempts = 2\n" % self.app.url)
         self.assertIn("max_attempts = 2\n", self.cli("config"))
         self.deliver(event("evt_1"))
         self.fail_until_dead("worker", "--drain")
@@ -40,7 +40,7 @@ class MaxAttempts(Forward):
         hook.wait_for(lambda: self.queue() == [("app", "dead", "1")])
 
     def test_message_of_a_handler(self):
-        self.configure(STRIPE + self.sink("crm", "secret = whsec_" + "A" * 32, "max_attempts = 3"))
+        self.write_conf(STRIPE + self.sink("crm", "secret = whsec_" + "A" * 32, "max_attempts = 3"))
         self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload) VALUES ('A', 'a', 'made', '{}')")
         self.fail_until_dead("dispatch", "--drain")
         self.assertEqual(self.queue(), [("crm", "dead", "3")])
@@ -66,14 +66,14 @@ class MaxAttempts(Forward):
         self.forward("max_attempts = 5")
         self.deliver(event("evt_1"))
         self.dispatch()
-        self.configure(STRIPE + "forward = other\n" + self.sink("other"))
+        self.write_conf(STRIPE + "forward = other\n" + self.sink("other"))
         self.fail_until_dead("dispatch", "--drain", "--max-attempts", "1")
         self.assertEqual(self.queue(), [("app", "retrying", "1")])
 
     def test_bad_values(self):
         for value in "0", "1001", "-1", "3d", "off":
             self.forward("max_attempts = " + value)
-            run = self.operator("config", env=hook.environment())
+            run = self.hookonce("config", code=None)
             self.assertNotEqual(run.returncode, 0)
             self.assertIn("max_attempts must be a number from 1 to 1000", run.stderr)
 

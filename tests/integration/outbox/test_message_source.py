@@ -64,13 +64,13 @@ class Source(Dispatch):
         definition = "SELECT pg_get_indexdef('outbox_source'::regclass)"
         before = self.db.one(definition)
         self.db.sql("DROP INDEX outbox_source")
-        subprocess.run([hook.OPERATOR, "migrate"], env=self.env, capture_output=True, check=True)
+        self.hookonce("migrate")
         self.assertEqual(self.db.one(definition), before)
 
 
 class ListSource(scheme_case.ListCase):
     def test_list(self):
         self.db.sql(HANDLER)
-        self.configure(self.SECTION % "body")
+        self.write_conf(self.SECTION % "body")
         self.assertAnswer(self.post(self.responder(), [{"eventId": n, "kind": "sent"} for n in range(20)]), 200, "processed")
         self.assertEqual(self.db.count("outbox", "source_endpoint = 'crm' AND source_event_id = aggregate_id"), 20)

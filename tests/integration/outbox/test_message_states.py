@@ -63,7 +63,7 @@ class States(Forward):
         self.deliver(event("evt_1"))
         self.dispatch("--max-attempts", "1")
         for confirmed in False, True:
-            advice = " ".join(self.operator("causes").stdout.split())
+            advice = " ".join(self.hookonce("causes", code=None).stdout.split())
             self.assertIn("look for the effect", advice.lower())
             self.assertEqual("has never confirmed a forward" in advice, not confirmed)
             self.db.sql("INSERT INTO hookonce_sinks (name, confirmed) VALUES ('app', true) ON CONFLICT (name) DO UPDATE SET confirmed = true")

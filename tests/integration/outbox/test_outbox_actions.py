@@ -103,7 +103,7 @@ class Privileges(Outbox):
 
     def assertAsksForRoles(self, line, privilege):
         self.db.sql("REVOKE %s FROM %s" % (privilege, self.name))
-        run = subprocess.run([hook.OPERATOR, *line.split()], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
+        run = self.hookonce(*line.split(), code=None)
         self.assertNotEqual(run.returncode, 0, privilege)
         self.assertEqual((run.stdout, run.stderr.count("run db/roles.sql as the tables' owner")), ("", 1), run.stderr)
         self.assertIn("permission denied for table " + privilege.split()[-1], run.stderr)

@@ -1,6 +1,5 @@
 """Dispatchers that run side by side, with equal or different configurations."""
 import json
-import subprocess
 import threading
 
 import hook
@@ -12,9 +11,6 @@ def types(receiver):
 
 
 class SeveralDispatchers(Dispatch):
-    def cli(self, line):
-        subprocess.run([hook.OPERATOR, *line.split()], env=self.env, capture_output=True, timeout=hook.PATIENCE, check=True)
-
     def test_replay_waits_for_a_later_message_in_flight(self):
         gate = threading.Event()
         self.addCleanup(gate.set)
@@ -23,7 +19,7 @@ class SeveralDispatchers(Dispatch):
         put(self.db, "1", *"ABC")
         p = self.start("--drain")
         hook.wait_for(lambda: types(r) == "AB", 60)
-        self.cli("outbox replay webhook:evt_1:A --yes")
+        self.hookonce("outbox", "replay", "webhook:evt_1:A", "--yes")
         put(self.db, "2", "X")
         self.drain()
         hook.wait_for(lambda: "X" in types(r), 60)

@@ -230,7 +230,7 @@ class EarlierRelease(Queues):
         put(self.db, "1", *"ABC")
         self.cli("dispatch --drain --max-attempts 1", program=self.old("v12"))
         self.assertEqual(self.db.sql("SELECT delivered_to, first_sent_at IS NOT NULL FROM outbox WHERE last_error = 'HTTP 500'"), [("{good}", "t")])
-        self.assertIn("migrate", subprocess.run([hook.OPERATOR, "outbox", "--sink", "bad"], env=self.env, capture_output=True, text=True).stderr)
+        self.assertIn("migrate", self.hookonce("outbox", "--sink", "bad", code=None).stderr)
         self.cli("migrate")
         self.drain()
         self.assertEqual((types(good), types(bad)), ("ABC", "AB"))

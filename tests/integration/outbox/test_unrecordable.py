@@ -22,7 +22,7 @@ class Unrecordable(Forward):
     def assertOnlyBadIs(self, state):
         self.assertEqual([tuple(row) for row in self.db.sql("SELECT event_id, state FROM hookonce_forwards WHERE state <> 'processed'")],
                          [("evt_bad", state)])
-        causes = self.operator("causes", env=hook.environment())
+        causes = self.hookonce("causes", code=None)
         self.assertIn("refused to record", causes.stdout)
         self.assertIn("not this one", self.db.one("SELECT last_error FROM hookonce_forwards WHERE event_id = 'evt_bad'"))
 

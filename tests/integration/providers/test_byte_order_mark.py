@@ -22,7 +22,7 @@ def marked(value):
 class Marks(Forward):
     def use(self, keys, *sink_keys):
         self.text = "spool = %s/spool\n%s%sforward = app\n%s" % (self.dir, ACME, keys, self.sink("app", *sink_keys))
-        self.configure(self.text)
+        self.write_conf(self.text)
 
     def post(self, body, word="accepted", status=200, signed=None, **more):
         variables = hook.variables(body, path="/a", headers={"X-Sign": mac("k", signed or body).hex()}, **more)
@@ -52,8 +52,8 @@ class Marks(Forward):
         pathlib.Path(self.conf).write_text("database = host=%s dbname=none\n%s" % (hook.NOWHERE, self.text))
         for body in newer, older, other:
             self.post(body, "spooled")
-        self.configure(self.text)
-        self.cli("worker", "--drain")
+        self.write_conf(self.text)
+        self.drain_queue()
         self.dispatch()
         self.assertCountEqual([request.body for request in self.app.requests], [newer, other])
         self.assertRegex(self.cli("find", "o-18"), r"\bother\b")
@@ -77,16 +77,15 @@ class Marks(Forward):
         self.assertEqual(self.receipts(), [(hashlib.sha256(body).hexdigest(), "json", "1"), (hashlib.sha256(form).hexdigest(), "field", "1")])
         self.assertCountEqual(self.bodies(), [body, form])
 
-        self.configure(presets.section("microsoft-graph"))
+        self.write_conf(presets.section("microsoft-graph"))
         file = pathlib.Path(self.dir, "event.json")
         file.write_bytes(marked({"value": [{"id": "n"}]}))
-        sent = self.operator("send", "--url", self.app.url, str(file))
-        self.assertEqual(sent.returncode, 0, sent)
+        self.hookonce("send", "--url", self.app.url, str(file))
         self.assertEqual(self.app.requests[-1].body, MARK + b'{"value":[{"id":"n","clientState":"%s"}]}' % presets.secret_of("microsoft-graph").encode())
 
     @hook.slow
     def test_binary_cloudevent(self):
-        self.configure(presets.section("cloudevents", more="forward = %s/app\n" % self.app.url))
+        self.write_conf(presets.section("cloudevents", more="forward = %s/app\n" % self.app.url))
         body = marked({"total": 5})
         headers = {"Authorization": "Bearer " + presets.secret_of("cloudevents"), "ce-specversion": "1.0", "ce-id": "1", "ce-source": "/s", "ce-type": "t"}
         self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/webhooks/cloudevents", headers=headers), body), 200, "accepted")
@@ -107,7 +106,7 @@ class EveryProvider(every_sender.Case):
             signs_body = plain == body
             marked_variables, with_mark = sender.sign(MARK + body, "one") if signs_body else (variables, MARK + plain)
             with self.subTest(sender.name):
-                self.configure(sender.section)
+                self.write_conf(sender.section)
                 stored = []
                 for given, sent in (variables, plain), (marked_variables, with_mark):
                     self.db.empty("webhook_inbox", "hookonce_signatures")

@@ -21,7 +21,7 @@ class Certificates(Shape):
         self.pem = sns.certificate(PAYPAL_CERT_NAME)
         self.host = receiver.Receiver(lambda call: (200, {}, self.pem) if call.path in PATHS.values() else 404, tls)
         self.addCleanup(self.host.close)
-        self.configure(sns.section(self.host.url) + "[endpoint paypal]\npath = /webhooks/paypal\nprovider = paypal\nsecret = HOOK\napi = " + self.host.url)
+        self.write_conf(sns.section(self.host.url) + "[endpoint paypal]\npath = /webhooks/paypal\nprovider = paypal\nsecret = HOOK\napi = " + self.host.url)
         self.message = sns.message(self.host.url)
         self.signature = b64(sns.with_key("dgst", "-sha256", "-sign", text=b"i|t|HOOK|%d" % zlib.crc32(BODY)))
 

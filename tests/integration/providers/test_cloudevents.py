@@ -147,7 +147,7 @@ class CloudEventsSlow(Case):
         self.assertAnswer(self.post("image/png", b"\0\xff", as_headers(attributes("2"))), 200, "spooled")
         self.r.stop()
         hook.server_session(hook.CONNINFO).run(allow + "true")
-        hook.wait_for(lambda: self.operator("worker", "--drain") and self.db.count("seen") == 2, 60, "the replay")
+        hook.wait_for(lambda: self.drain_queue(code=None) and self.db.count("seen") == 2, 60, "the replay")
         self.assertEqual(self.db.sql("SELECT event ->> 'tenant', event ->> 'data_base64' FROM seen ORDER BY event ->> 'id'"), [("t", ""), ("", "AP8=")])
         self.assertEqual(sorted(request.body for request in self.app.requests), [b"", b"\0\xff"])
 

@@ -23,7 +23,7 @@ EFFECTS = """CREATE TABLE effects (event jsonb);
 class Members(app_stores.Case):
     def post_hmac(self, responder, event):
         body = json.dumps(event).encode()
-        return self.send(responder, "/webhooks/acme", body, {"HTTP_X_SIGN": mac("the secret", body).hex()})
+        return responder.post("/webhooks/acme", body, {"HTTP_X_SIGN": mac("the secret", body).hex()})
 
     def test_any_content_is_stored(self):
         """Guarantee 1. By case: the member as it is sent, and the members that are stored."""
@@ -96,7 +96,7 @@ class Paths(app_stores.Case):
     def spooling(self, more=""):
         """A responder whose database is down."""
         self.file("down.conf", "database = host=%s\nspool = %s/spool\n%s" % (hook.NOWHERE, self.dir, self.sections(more)))
-        self.configure("spool = %s/spool\n%s" % (self.dir, self.sections(more)))
+        self.write_conf("spool = %s/spool\n%s" % (self.dir, self.sections(more)))
         return self.responder(HOOKONCE_CONF=self.dir + "/down.conf")
 
     def setUp(self):
@@ -113,17 +113,17 @@ class Paths(app_stores.Case):
 
     def test_worker_and_replay(self):
         self.deliver_all(self.start(self.sections("mode = async\n")), "accepted")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertHandled(1)
         self.cli("retry", "--yes", "--processed", "a15", "g15", "w15")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertHandled(2)
 
     def test_spool_and_forward(self):
         responder = self.spooling("forward = %s\n" % self.app.url)
         self.deliver_all(responder, "spooled")
         responder.stop()
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.dispatch()
         self.assertHandled(1)
         self.assertCountEqual([call.body for call in self.app.requests], self.bodies().values())
@@ -141,7 +141,7 @@ class Paths(app_stores.Case):
         for person, attempt in (PERSON, 1), (PERSON, 2), ("somebody@example.com", 1):
             self.deliver_all(responder, None, person=person, attempt=attempt)
         self.assertAnswer(self.post(responder, "google-pubsub", pubsub_body("binary", b"\n\x0f" + PERSON.encode() + b"\xff")), 200)
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertCountEqual([row["event_id"] for row in json.loads(self.cli("find", PERSON, "--json"))], ["a15", "g15", "w15", "binary"])
         for event_id in "a15", "g15", "w15":
             self.assertIn(PERSON, self.cli("show", event_id))
@@ -159,7 +159,7 @@ class Paths(app_stores.Case):
             self.assertEqual([row["event_id"] for row in json.loads(self.cli("find", word, "--json"))], found.split(), word)
 
     def test_more_than_the_largest_message_is_refused_unread(self):
-        self.configure(self.sections())
+        self.write_conf(self.sections())
         variables = hook.variables(path="/webhooks/google-pubsub", CONTENT_LENGTH=str((14 << 20) + 1))
         self.assertAnswer(hook.cgi(self.env, variables), 413, "body_too_large")
 
@@ -168,7 +168,7 @@ class Paths(app_stores.Case):
         token = "Bearer " + app_stores.google_token("google-pubsub")
         for message, word in ("1", "processed"), ("2", "processed"), ("1", "duplicate"):
             headers = {"HTTP_AUTHORIZATION": token, "HTTP_X_GOOG_PUBSUB_MESSAGE_ID": message}
-            self.assertAnswer(self.send(responder, "/webhooks/google-pubsub", b'{"a": 1}', headers), 200, word)
+            self.assertAnswer(responder.post("/webhooks/google-pubsub", b'{"a": 1}', headers), 200, word)
 
     def test_a_notification_for_another_app_counts_as_signed(self):
         responder = self.start(self.sections())
@@ -181,7 +181,7 @@ class Paths(app_stores.Case):
         for person in PERSON, "somebody@example.com":
             self.deliver_all(responder, "spooled", person=person)
         responder.stop()
-        self.configure("spool = %s/spool\n%s" % (self.dir, HMAC % ""))  # without their endpoints, the files cannot be replayed
+        self.write_conf("spool = %s/spool\n%s" % (self.dir, HMAC % ""))  # without their endpoints, the files cannot be replayed
         self.cli("erase", "--yes", "--unprocessed", PERSON)
         left = [file.read_bytes() for file in pathlib.Path(self.dir).glob("spool/*/*")]
         self.assertEqual([b"somebody@example.com" in content for content in left], [True] * 3)
@@ -192,7 +192,7 @@ class Renewal(app_stores.Case):
 
     def forwarded(self, keys, body, variables={}):
         responder = self.start(CUSTOM % ("algorithm = HS256\nid = body:id\ntype = is:any\ntolerance = 2h\nforward = %s\n%s" % (self.app.url, keys)))
-        self.assertAnswer(self.send(responder, "/webhooks/acme", body, variables), 200)
+        self.assertAnswer(responder.post("/webhooks/acme", body, variables), 200)
         self.assertNotIn("cannot be re-signed", self.cli("config"))
         self.began = int(time.time())
         return self.dispatch()[0]

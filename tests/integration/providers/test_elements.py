@@ -48,7 +48,7 @@ class Case(Graph):
 
 class Secrets(Case):
     def test_only_verified_elements_are_kept(self):
-        self.configure(self.section())
+        self.write_conf(self.section())
         junk = [FORGED, {**FORGED, "clientState": None}, {**FORGED, "clientState": ""}, {**FORGED, "clientState": "x" * 5000}, "intruder", [FORGED]]
         answer = self.post({"value": [FORGED, GOOD[0], *junk, *GOOD[1:], FORGED], "validationTokens": tokens(3)})
         self.assertAnswer(answer, 200, "accepted")
@@ -58,7 +58,7 @@ class Secrets(Case):
         self.assertAnswer(self.post({"value": GOOD[::-1]}), 200, "duplicate")
 
     def test_nothing_verifies(self):
-        self.configure(self.section())
+        self.write_conf(self.section())
         for elements, reason in ([FORGED, {}], "signature_mismatch"), ([{}, FORGED], "signature_missing"), ([], "signature_missing"):
             self.assertAnswer(self.post({"value": elements}), 400, reason)
         answer = self.post({"value": [GOOD[0]] + [FORGED] * 1001})
@@ -79,45 +79,45 @@ class Secrets(Case):
         sample, = json.loads(self.cli("rejected", "--json"))
         self.assertEqual([sample[name] for name in ("kind", "status", "reason", "hint")],
                          ["authentic", 200, "element_rejected", "dropped 1 of 2 elements, first number 2: signature_mismatch"])
-        self.assertRegex(self.operator("causes").stdout, "(?s)element_rejected: dropped 1 of 2.*secret of every subscription")
-        self.assertEqual(self.operator("status", "--check").returncode, 1)
+        self.assertRegex(self.hookonce("causes", code=None).stdout, "(?s)element_rejected: dropped 1 of 2.*secret of every subscription")
+        self.assertEqual(self.hookonce("status", "--check", code=None).returncode, 1)
 
     def test_spool(self):
         spool = "spool = %s/spool\n" % self.dir
-        self.configure(spool + self.section())
+        self.write_conf(spool + self.section())
         path = pathlib.Path(self.conf)
         path.write_text(path.read_text().replace(self.db.url, "host=%s dbname=none" % hook.NOWHERE))
         self.assertAnswer(self.post({"value": [FORGED, *GOOD], "validationTokens": tokens(3)}), 200, "spooled")
         file, = glob.glob(self.dir + "/spool/new/*")
         self.assertEqual([text for text in ("intruder", ONE, TWO) if text.encode() in pathlib.Path(file).read_bytes()], [])
-        self.configure(spool + self.section(secrets=(TWO, ONE)))
-        self.cli("worker", "--drain")  # which also forwards
+        self.write_conf(spool + self.section(secrets=(TWO, ONE)))
+        self.drain_queue()  # which also forwards
         self.assertCountEqual([json.loads(request.body) for request in self.app.requests],
                               [{"value": [element], "validationTokens": tokens(3)} for element in GOOD])
 
     def test_own_secret_while_it_is_configured(self):
         secrets = secrets_with_one_tag()
         elements = [notification(n, secret) for n, secret in enumerate(secrets)]
-        self.configure(self.section(secrets=secrets))
+        self.write_conf(self.section(secrets=secrets))
         self.post({"value": elements})
-        self.configure(self.section(secrets=(ONE, *secrets[::-1])))
+        self.write_conf(self.section(secrets=(ONE, *secrets[::-1])))
         self.app.answer = lambda request: 422
         for attempts in 0, 2, 3:
             self.db.set_deliveries("available_at = now(), attempts = %d" % attempts)
             self.assertForwarded(elements)
-        self.configure(self.section(secrets=(ONE, TWO)))
+        self.write_conf(self.section(secrets=(ONE, TWO)))
         self.again()
         self.assertForwarded([{**element, "clientState": ONE} for element in elements])
 
     def test_variant_has_its_own_secret(self):
-        self.configure(self.section("signature = body:0.key", "signed = none", "each = body", "id = body:id", "type = is:t", provider="hmac"))
+        self.write_conf(self.section("signature = body:0.key", "signed = none", "each = body", "id = body:id", "type = is:t", provider="hmac"))
         self.post([{"id": "1", "key": TWO}, {"id": "2", "key": ONE}])
         self.post([{"id": "3", "key": ONE}, {"id": "1", "key": TWO, "changed": True}])
         tag = "request #> '{original,secret_tag}', request -> 'original' ? 'secret_tags'"
         self.assertEqual(self.db.sql("SELECT %s FROM webhook_variants" % tag), self.db.sql("SELECT %s FROM webhook_inbox WHERE event_id = '1'" % tag))
 
     def test_large_envelope_is_withheld_and_reported(self):
-        self.configure(self.section())
+        self.write_conf(self.section())
         answer = self.post({"value": [notification(n) for n in range(20)], "validationTokens": ["t" * (1 << 20)]})
         self.assertAnswer(answer, 200, "accepted")
         self.assertIn("withheld=envelope", answer.log)
@@ -125,8 +125,8 @@ class Secrets(Case):
         self.assertForwarded([notification(n) for n in range(20)])
 
     def test_encoded_secrets_in_a_form(self):
-        self.configure(self.section("signature = body:list.0.key", "signed = none", "encoding = base64", "form = payload", "each = body:list",
-                                    "id = body:id", "type = is:t", provider="hmac"))
+        self.write_conf(self.section("signature = body:list.0.key", "signed = none", "encoding = base64", "form = payload", "each = body:list",
+                                     "id = body:id", "type = is:t", provider="hmac"))
         good = [{"id": secret[0], "key": b64(secret.encode())} for secret in (TWO, ONE)]
         body = urllib.parse.urlencode({"payload": json.dumps({"list": [{"id": "intruder", "key": "AAAA"}, *good]})}).encode()
         self.assertAnswer(self.post(body, CONTENT_TYPE=FORM), 200, "accepted")
@@ -137,7 +137,7 @@ class Secrets(Case):
     def test_without_each(self):
         """The body is split only if its id comes from the element."""
         for rule, bodies in ("body:value.0.id", [[element] for element in GOOD]), ("digest", [GOOD]):
-            self.configure(self.section("signature = body:value.0.clientState", "signed = none", "id = " + rule, "type = is:t", provider="hmac"))
+            self.write_conf(self.section("signature = body:value.0.clientState", "signed = none", "id = " + rule, "type = is:t", provider="hmac"))
             self.assertAnswer(self.post({"value": [FORGED, *GOOD], "note": "********"}), 200, "accepted")
             self.assertNotStored("intruder", ONE, TWO)
             self.assertCountEqual(self.forwarded(), [{"value": elements, "note": "********"} for elements in bodies])
@@ -148,7 +148,7 @@ class Signatures(Case):
         return self.post({"live": "false", "notificationItems": items, **envelope})
 
     def test_adyen(self):
-        self.configure(self.section(secrets=[ADYEN_KEY], provider="adyen"))
+        self.write_conf(self.section(secrets=[ADYEN_KEY], provider="adyen"))
         good, forged = [adyen_item("1"), adyen_item("2"), adyen_item("3")], adyen_item("4", merchantReference="intruder")
         self.assertAnswer(self.adyen(forged, forged), 400, "signature_mismatch")
         for items in (good[0], forged), (forged, good[0], good[1], good[2]), (good[2],):
@@ -161,15 +161,15 @@ class Signatures(Case):
         self.assertForwarded(good, "notificationItems", live="false")
 
     def test_envelope_limit(self):
-        self.configure(self.section(secrets=[ADYEN_KEY], provider="adyen"))
+        self.write_conf(self.section(secrets=[ADYEN_KEY], provider="adyen"))
         answer = self.adyen(*[adyen_item("1")] * 200, padding="x" * 100000)
         self.assertAnswer(answer, 413, "body_too_large")
         self.assertIn("times its 200 elements, exceeds 16 MiB", answer.log)
 
     def test_each(self):
         """A signature may also cover a member of the envelope."""
-        self.configure(self.section("signature = body:items.0.mac", "signed = {body:shop}.{body:items.0.id}", "each = body:items",
-                                    "id = body:id", "type = is:t", provider="hmac"))
+        self.write_conf(self.section("signature = body:items.0.mac", "signed = {body:shop}.{body:items.0.id}", "each = body:items",
+                                     "id = body:id", "type = is:t", provider="hmac"))
         good = [{"id": name, "mac": mac(secret, b"a." + name.encode()).hex()} for name, secret in (("1", ONE), ("2", TWO))]
         self.assertAnswer(self.post({"shop": "b", "items": good}), 400, "signature_mismatch")
         self.assertAnswer(self.post({"shop": "a", "items": [good[0], {**good[0], "id": "intruder"}, good[1]]}), 200, "accepted")
@@ -177,7 +177,7 @@ class Signatures(Case):
         self.assertForwarded(good, "items", shop="a")
 
     def test_array_of_signatures_is_not_a_list_of_events(self):
-        self.configure(self.section("signature = body:macs.0.value", "signed = {body:id}", "id = body:id", "type = is:t", provider="hmac"))
+        self.write_conf(self.section("signature = body:macs.0.value", "signed = {body:id}", "id = body:id", "type = is:t", provider="hmac"))
         body = {"id": "1", "macs": [{"value": mac(ONE, b"1").hex()}, {"value": "of another kind"}]}
         self.assertNotIn("rejected", self.post(body).log)
         self.assertEqual(self.forwarded(), [body])

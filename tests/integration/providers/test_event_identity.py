@@ -10,7 +10,7 @@ import simulated_time
 class EventIdentity(scheme_case.Shape):
     def use(self, name, more=""):
         self.name = name
-        self.configure(presets.section(name, more=more))
+        self.write_conf(presets.section(name, more=more))
 
     def sign(self, body, attempt, secret=None):
         return presets.ROWS[self.name][0](secret or presets.secret_of(self.name), self.name, body, attempt)

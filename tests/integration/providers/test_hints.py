@@ -47,7 +47,7 @@ class Hints(Case):
             for view in hint, finding:
                 self.assertNotIn(wrong, view)
             pages = [html.unescape(self.ask(to, env=self.env).body.decode()) for to in ("", "rejected")]
-            for view in hint, finding, self.run_("doctor").stdout, *pages:
+            for view in hint, finding, self.hookonce("doctor", code=None).stdout, *pages:
                 self.assertIn(advice, " ".join(view.split()))
 
     def test_standard_webhooks_with_a_public_key(self):
@@ -57,7 +57,7 @@ class Hints(Case):
         self.assertAnswer(r.request(hook.variables(b"{}", path="/e", headers=headers), b"{}"), 400, "signature_mismatch")
         health_case.flush(r)
         self.assertIn("current public key", self.ok("rejected", "--json"))
-        self.assertIn("with 1 public key", self.run_("doctor").stdout)
+        self.assertIn("with 1 public key", self.hookonce("doctor", code=None).stdout)
 
 
 class PublicFiles(Case):
@@ -70,7 +70,7 @@ class PublicFiles(Case):
 
     def problems(self):
         """What config says, which reads the files, and whether causes, which reads no secrets, reports a file."""
-        return self.run_("config").stderr, "secret_file" in self.codes()
+        return self.hookonce("config", code=None).stderr, "secret_file" in self.codes()
 
     def tenants(self, provider):
         return "[endpoint e]\npath = /e/{tenant}\nprovider = %s\nsecret = file:%s/keys/{tenant}\n" % (provider, self.dir)
@@ -83,7 +83,7 @@ class PublicFiles(Case):
         self.assertRegex(str(self.problems()), "world-readable.*True")
         for text in section("paypal", "file:%s" % self.file("HOOK")), section("stripe", hook.SECRET, "api_key = file:%s\n" % path):
             self.use(text)
-            self.assertIn("world-readable", self.run_("config").stderr)
+            self.assertIn("world-readable", self.hookonce("config", code=None).stderr)
 
     @hook.slow
     def test_one_rule_for_every_key(self):
@@ -99,7 +99,7 @@ class PublicFiles(Case):
             with self.subTest(text):
                 self.use(text)
                 self.file(content)
-                self.assertEqual((self.run_("config").returncode, self.problems()[1]), (0, False), self.problems())
+                self.assertEqual((self.hookonce("config", code=None).returncode, self.problems()[1]), (0, False), self.problems())
                 self.file(content, 0o666)
                 self.assertIn("world-writable", self.problems()[0])
                 self.file(content + "\n" + presets.pair("ecdsa", "its own")[0].decode())
@@ -110,4 +110,4 @@ class PublicFiles(Case):
         for secret, mode, code in (WHPK, 0o644, 0), (WHPK, 0o666, 3), (presets.WHSEC, 0o644, 3):
             self.use(section("standard-webhooks", secret))
             os.chmod(self.conf, mode)
-            self.assertEqual(self.run_("config").returncode, code)
+            self.assertEqual(self.hookonce("config", code=None).returncode, code)

@@ -26,7 +26,7 @@ HS256 = "algorithm = HS256\nsecret = %s\n" % SECRET
 
 class Case(Shape):
     def post(self, r, token, body=BODY, name="acme", prefix="Bearer "):
-        return self.send(r, "/" + name, body, {"HTTP_AUTHORIZATION": prefix + token})
+        return r.post("/" + name, body, {"HTTP_AUTHORIZATION": prefix + token})
 
     def assertRejected(self, r, answer, word, detail=""):
         self.assertAnswer(answer, 400, word)
@@ -85,9 +85,9 @@ class Verification(Case):
         for prefix in "", "Bearer ", "bearer  ":
             self.assertAnswer(self.post(r, token, prefix=prefix), 200)
         for text, status, word in (token, 200, None), (token[:-8] + "A" * 8, 400, "signature_mismatch"), ("", 400, "signature_missing"):
-            self.assertAnswer(self.send(r, "/member", json.dumps({"a": {"jwt": text}}).encode(), {}), status, word)
-            self.assertAnswer(self.send(r, "/whole", text.encode() + b"\n" * (status == 200), {}), status, word)
-            self.assertAnswer(self.send(r, "/query", BODY, {"QUERY_STRING": "jwt=" + text}), status, word)
+            self.assertAnswer(r.post("/member", json.dumps({"a": {"jwt": text}}).encode(), {}), status, word)
+            self.assertAnswer(r.post("/whole", text.encode() + b"\n" * (status == 200), {}), status, word)
+            self.assertAnswer(r.post("/query", BODY, {"QUERY_STRING": "jwt=" + text}), status, word)
         self.assertRejected(r, self.post(r, tokens.make(SECRET, {"a": "x" * 16384})), "signature_malformed", "too long")
 
     @hook.slow
@@ -97,7 +97,7 @@ class Verification(Case):
         for path in "/digest", "/content":
             for claim, unsigned, word in (1, 1, "ignored"), (1, 2, "duplicate"), (2, 1, "ignored"):
                 body = {"jwt": tokens.make(SECRET, {"jwt": claim}), "unsigned": unsigned}
-                self.assertAnswer(self.send(r, path, json.dumps(body).encode(), {}), 200, word)
+                self.assertAnswer(r.post(path, json.dumps(body).encode(), {}), 200, word)
         call = b'{"uuid":"u","status":"started"}'
         token = tokens.make(presets.secret_of("vonage"), {"iat": int(time.time()), "payload_hash": tokens.sha256(call)})
         for body, word in (call, "ignored"), (call + b" ", "duplicate"):
@@ -159,10 +159,9 @@ class Commands(Case):
     def test_selftest_and_doctor(self):
         url = self.gateway(self.start(presets.section("netlify") + presets.section("vonage") + presets.section("plaid")))
         for name in "netlify", "vonage":
-            run = self.operator("selftest", "--endpoint", name, url + "/webhooks/" + name)
-            self.assertEqual(run.returncode, 0, run)
-            self.assertRegex(self.operator("doctor", url + "/webhooks/" + name).stdout, r"ok +address")
-        self.assertIn("only its provider can sign", self.operator("selftest", "--endpoint", "plaid", url + "/webhooks/plaid").stderr)
+            self.hookonce("selftest", "--endpoint", name, url + "/webhooks/" + name)
+            self.assertRegex(self.hookonce("doctor", url + "/webhooks/" + name, code=None).stdout, r"ok +address")
+        self.assertIn("only its provider can sign", self.hookonce("selftest", "--endpoint", "plaid", url + "/webhooks/plaid", code=None).stderr)
 
     def test_endpoint_without_a_secret(self):
         own, app = tokens.key("ES256"), receiver.Route()
@@ -170,8 +169,8 @@ class Commands(Case):
         r = self.start(section("algorithm = ES256\npublic_keys = %s\nforward = %s" % (self.file("keys", own.public), app.url)))
         token = tokens.make(own, {})
         self.assertAnswer(self.post(r, token), 200)
-        self.assertIn("with public keys", self.operator("doctor").stdout)
-        run = self.operator("dispatch", "--drain")
+        self.assertIn("with public keys", self.hookonce("doctor", code=None).stdout)
+        run = self.hookonce("dispatch", "--drain", code=None)
         self.assertEqual([(call.body, call.headers["Authorization"]) for call in app.requests], [(BODY, "Bearer " + token)], run)
 
 
@@ -202,19 +201,19 @@ class Configuration(Case):
 
     def test_check_reports_the_key_file(self):
         """Guarantee 9: before a delivery fails."""
-        self.configure(section("algorithm = ES256\npublic_keys = " + self.file("keys", tokens.key("ES256").public + "\n" * 20000)))
+        self.write_conf(section("algorithm = ES256\npublic_keys = " + self.file("keys", tokens.key("ES256").public + "\n" * 20000)))
         path = pathlib.Path(self.dir, "keys")
-        self.assertNotIn("public_keys", self.operator("status", "--check").stdout)
+        self.assertNotIn("public_keys", self.hookonce("status", "--check", code=None).stdout)
         path.chmod(0o666)
-        self.assertIn("world-writable", self.operator("status", "--check").stdout)
-        self.assertIn("world-writable", self.operator("config").stderr)
+        self.assertIn("world-writable", self.hookonce("status", "--check", code=None).stdout)
+        self.assertIn("world-writable", self.hookonce("config", code=None).stderr)
         path.unlink()
-        self.assertIn("public_keys file %s: No such file" % path, self.operator("status", "--check").stdout)
+        self.assertIn("public_keys file %s: No such file" % path, self.hookonce("status", "--check", code=None).stdout)
 
     def test_printed_configuration_means_the_same(self):
-        self.configure(section("algorithm = es256\npublic_keys = http://127.0.0.1:%d/jwks\nclaim = aud a b\nclaim = exp" % hook.free_port(),
-                               place="signature = body"))
-        first = self.operator("config").stdout
+        self.write_conf(section("algorithm = es256\npublic_keys = http://127.0.0.1:%d/jwks\nclaim = aud a b\nclaim = exp" % hook.free_port(),
+                                place="signature = body"))
+        first = self.hookonce("config", code=None).stdout
         self.assertIn("\nalgorithm = ES256\n", first)
         self.assertIn("public_keys is not an https:// URL", first)
         pathlib.Path(self.conf).write_text(first)

@@ -23,7 +23,7 @@ class Case(Shape):
         self.old, self.new = tokens.key("ES256", "old"), tokens.key("ES256", "new")
         self.source = tokens.KeyServer(self.old)
         self.addCleanup(self.source.close)
-        self.configure(self.SECTION % self.source.url)
+        self.write_conf(self.SECTION % self.source.url)
         self.env["TMPDIR"] = self.dir
         self.now = int(time.time())
 
@@ -143,13 +143,13 @@ class Jwks(Case):
 
     def test_check_and_doctor_name_the_cause(self):
         """Guarantee 9."""
-        self.assertRegex(self.operator("doctor", self.source.url + "/in").stdout, r"ok +keys")
+        self.assertRegex(self.hookonce("doctor", self.source.url + "/in", code=None).stdout, r"ok +keys")
         self.source.failure = 403
         r = self.responder()
         self.assertAnswer(r.request(*self.request(self.old)), 503, "keys_unavailable")
         r.stop()
         for command in ("status", "--check"), ("doctor", self.source.url + "/in"):
-            run = self.operator(*command)
+            run = self.hookonce(*command, code=None)
             self.assertNotEqual(run.returncode, 0, run)
             self.assertIn("cannot fetch the provider's keys (HTTP 403): check public_keys", " ".join(run.stdout.split()))
 
@@ -160,7 +160,7 @@ class Plaid(Case):
 
     def setUp(self):
         super().setUp()
-        self.configure(self.SECTION.replace("revoked", "a-secret") % self.source.url)
+        self.write_conf(self.SECTION.replace("revoked", "a-secret") % self.source.url)
 
     def test_keys_by_id(self):
         self.expect(self.old, 200, fetches=1)
@@ -174,12 +174,12 @@ class Plaid(Case):
         self.assertEqual([row[1:] for row in self.receipts()], [("ITEM:ERROR", "1")] * 3)
 
     def test_credentials(self):
-        self.configure(self.SECTION % self.source.url)
+        self.write_conf(self.SECTION % self.source.url)
         log = self.expect(self.old, 503, "keys_unavailable", fetches=1).log
         self.assertIn("INVALID_API_KEYS): check secret", log)
         self.assertNotIn("revoked", log)
-        self.assertIn("INVALID_API_KEYS", self.operator("doctor", self.source.url + "/in").stdout)
-        self.configure(self.SECTION % self.source.url + "secret = %s\n" % presets.secret_of("plaid"))
+        self.assertIn("INVALID_API_KEYS", self.hookonce("doctor", self.source.url + "/in", code=None).stdout)
+        self.write_conf(self.SECTION % self.source.url + "secret = %s\n" % presets.secret_of("plaid"))
         self.expect(self.old, 200, fetches=2)
         self.assertIn("CLIENT_ID:SECRET", self.refused(self.SECTION.replace(":revoked", "") % self.source.url))
 

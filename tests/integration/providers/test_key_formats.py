@@ -84,7 +84,7 @@ class Case(Shape):
         sections = {name: self.endpoint(setting, content) for name, content in files.items()}
         signatures = {signer: SETTINGS[setting][2](signer) for signer in signers}
         responder = self.start("".join(text for text, _ in sections.values()))
-        accepted = {name: [signer for signer in signers if self.send(responder, path, BODY, signatures[signer]).status == 200]
+        accepted = {name: [signer for signer in signers if responder.post(path, BODY, signatures[signer]).status == 200]
                     for name, (_, path) in sections.items()}
         responder.stop()
         return accepted
@@ -101,9 +101,9 @@ class Case(Shape):
                 sections = {name: self.endpoint("ca_file", files[name]) for name in names[start:start + 16]}
                 responder = self.start("".join(text for text, _ in sections.values()))
                 for name, (_, path) in sections.items():
-                    self.assertAnswer(self.send(responder, path, BODY, {**signature, "HTTP_X_FILE": name}), 200)
+                    self.assertAnswer(responder.post(path, BODY, {**signature, "HTTP_X_FILE": name}), 200)
                 responder.stop()
-                self.operator("dispatch", "--drain")
+                self.hookonce("dispatch", "--drain", code=None)
             for call in self.app.requests:
                 reached[call.headers["X-File"]].append(server)
         return reached
@@ -117,8 +117,8 @@ class Case(Shape):
 
     def report(self, setting, content):
         """Returns the exit code and the output of hookonce config. An unusable tenant, which only gets a warning, counts as an error."""
-        self.configure(self.endpoint(setting, content)[0])
-        run = self.operator("config")
+        self.write_conf(self.endpoint(setting, content)[0])
+        run = self.hookonce("config", code=None)
         return 3 if "warning: endpoint" in run.stderr and "tenant" in setting else run.returncode, run.stdout + run.stderr
 
 
@@ -182,8 +182,8 @@ class Formats(Case):
         old, new = (openssl("pkey", "-pubout", text=openssl("genpkey", "-algorithm", "ED25519")).decode() for _ in range(2))
         raw = [der(pem)[-32:] for pem in (old, new)]
         for content in old + new, "%s\r\n%s" % (raw[0].hex(), raw[1].hex().upper()), "whpk_%s\nwhpk_%s\n" % tuple(map(b64, raw)), old + b64(raw[1]):
-            self.configure(self.endpoint("secret", content)[0].replace("= rsa", "= ed25519"))
-            self.assertIn("2 public keys", self.operator("doctor").stdout)
+            self.write_conf(self.endpoint("secret", content)[0].replace("= rsa", "= ed25519"))
+            self.assertIn("2 public keys", self.hookonce("doctor", code=None).stdout)
 
 
 @hook.slow
@@ -241,7 +241,7 @@ class Causes(Case):
     def test_a_fetched_text_names_the_cause(self):
         for content, cause in ('{"keys": [,]}', "JSON syntax error at line 1, column 11"), (key("new").private, "has a private key"):
             section, path = self.endpoint("fetched public_keys", content)
-            answer = self.send(self.start(section), path, BODY, by_jwt("new"))
+            answer = self.start(section).post(path, BODY, by_jwt("new"))
             self.assertAnswer(answer, 503, "keys_unavailable")
             self.assertIn(cause, answer.log)
 
@@ -254,16 +254,16 @@ class Causes(Case):
         ed25519, rsa = openssl("pkey", "-pubout", text=openssl("genpkey", "-algorithm", "ED25519")).decode(), key("new").public
         for content, usable in (("whsec_c2VjcmV0\n" + rsa, True), (rsa + ed25519, True), (rsa, False),
                                 (ed25519 + rsa[:rsa.index("-----END")], False), (rsa[:91] + "\nwhsec_c2VjcmV0\n" + ed25519, False)):
-            self.configure(self.endpoint("secret of a tenant", content)[0].replace(RSA, "provider = standard-webhooks\n"))
-            said = self.operator("config").stderr
+            self.write_conf(self.endpoint("secret of a tenant", content)[0].replace(RSA, "provider = standard-webhooks\n"))
+            said = self.hookonce("config", code=None).stderr
             self.assertEqual(("a block is ignored" in said, "warning: endpoint" in said), (usable, not usable), said)
 
     def test_setup_takes_der(self):
         file = pathlib.Path(self.dir, "wise.cer")
         file.write_bytes(der(certificate("old")) + der(certificate("new")))
-        self.configure("[endpoint e]\npath = /e\nprovider = stripe\nsecret = %s\n" % hook.SECRET)
-        run = self.operator("setup", "--yes", "--provider", "wise", "--secret", "file:%s" % file, "--server", "none", env=self.env)
+        self.write_conf("[endpoint e]\npath = /e\nprovider = stripe\nsecret = %s\n" % hook.SECRET)
+        run = self.hookonce("setup", "--yes", "--provider", "wise", "--secret", "file:%s" % file, "--server", "none", code=None)
         responder = self.responder()
         for name in "old", "new":
-            answer = self.send(responder, "/webhooks/wise", BODY, {"HTTP_X_SIGNATURE_SHA256": b64(key(name).sign(BODY))})
+            answer = responder.post("/webhooks/wise", BODY, {"HTTP_X_SIGNATURE_SHA256": b64(key(name).sign(BODY))})
             self.assertEqual(answer.status, 200, run)

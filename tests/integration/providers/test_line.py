@@ -11,6 +11,6 @@ class Line(Shape):
         for ids, again in ("", False), ("ab", False), ("bc", True):
             events = [{"webhookEventId": id, "type": "follow", "deliveryContext": {"isRedelivery": again}} for id in ids]
             body = json.dumps({"destination": "U1", "events": events}).encode()
-            self.assertAnswer(self.send(server, "/webhooks/line", body, {"HTTP_X_LINE_SIGNATURE": b64(mac("a secret", body))}), 200)
+            self.assertAnswer(server.post("/webhooks/line", body, {"HTTP_X_LINE_SIGNATURE": b64(mac("a secret", body))}), 200)
         self.assertEqual(self.receipts(), [("a", "follow", "1"), ("b", "follow", "2"), ("c", "follow", "1")])
         self.assertEqual(self.db.sql("SELECT kind FROM webhook_variants"), [("retry",)])

@@ -15,7 +15,7 @@ class MollieClassic(Shape):
         self.api = mollie.Api()
         self.addCleanup(self.api.close)
         self.api.objects["tr_1"] = {"status": "open"}
-        self.configure(self.api.section)
+        self.write_conf(self.api.section)
         self.db.sql("""CREATE TABLE seen (status text, at timestamptz);
                        CREATE FUNCTION see(event jsonb) RETURNS void LANGUAGE sql AS
                            $$INSERT INTO seen VALUES (event #>> '{data,object,status}', (event ->> 'fetched_at')::timestamptz)$$;
@@ -47,9 +47,9 @@ class MollieClassic(Shape):
     def test_forward_is_the_original_form(self):
         route = receiver.Route(lambda call: 200)
         self.addCleanup(route.close)
-        self.configure(self.api.section + "forward = %s/mollie\n" % route.url)
+        self.write_conf(self.api.section + "forward = %s/mollie\n" % route.url)
         self.assertAnswer(self.post(), 200)
-        self.operator("dispatch", "--drain")
+        self.hookonce("dispatch", "--drain", code=None)
         variables, form = mollie.request("tr_1")
         self.assertEqual([(call.path, call.headers["Content-Type"], call.body) for call in route.requests],
                          [("/mollie?" + variables["QUERY_STRING"], variables["CONTENT_TYPE"], form)])
@@ -73,7 +73,7 @@ class MollieClassic(Shape):
         for id, outcome in ("tr_1", "processed"), ("tr_unknown", "parked"), (None, "parked"):
             body = json.dumps({"id": id, "type": "payment", "data": {"object": {"status": "paid"}}}).encode()
             self.assertAnswer(self.post(body=body), 200, outcome)
-        self.operator("trigger", "mollie-classic", "payment", "--id", "tr_1", "--secret", mollie.SECRET, "--url", self.gateway())
+        self.hookonce("trigger", "mollie-classic", "payment", "--id", "tr_1", "--secret", mollie.SECRET, "--url", self.gateway(), code=None)
         self.assertEqual(self.seen(), ["open", "open"])
         self.assertEqual(self.db.count("webhook_inbox", "payload ? 'data'"), 2)
 
@@ -82,7 +82,7 @@ class MollieClassic(Shape):
         """Guarantees 1 and 9: Mollie retries, and status shows the cause."""
         self.api.answer = lambda call: 401
         self.assertAnswer(self.post(), 503, "provider_api_failed")
-        hook.wait_for(lambda: "check api_key" in self.operator("status").stdout)
+        hook.wait_for(lambda: "check api_key" in self.hookonce("status", code=None).stdout)
         for response in 429, 500, 200, (302, {"Location": "/"}, b""), (200, {}, b'{"id": "tr_1"'), (200, {}, b'{"id": "tr_12"}'), None:
             self.api.answer = lambda call: response or call.hang_up()
             self.assertAnswer(self.post(), 503, "provider_api_failed")
@@ -93,6 +93,6 @@ class MollieClassic(Shape):
     def test_commands(self):
         url = self.gateway()
         for command in ("selftest", url), ("trigger", "mollie-classic", "payment", "--url", url):
-            self.assertEqual((run := self.operator(*command)).returncode, 0, run)
+            self.assertEqual((run := self.hookonce(*command, code=None)).returncode, 0, run)
         self.assertEqual((self.seen(), self.api.requests), (["paid"], []))
         self.assertIn("has no api_key", self.refused(self.api.section.replace("api_key", "# api_key")))

@@ -48,20 +48,20 @@ class OwnId(Forward):
 
     @hook.slow
     def test_a_preset_still_verifies_its_signed_id(self):
-        self.configure(presets.section("clerk", more="id = header:X-Order\n"))
+        self.write_conf(presets.section("clerk", more="id = header:X-Order\n"))
         headers = {**presets.ROWS["clerk"][0](presets.secret_of("clerk"), "clerk", b'{"type": "t"}', "1"), "X-Order": "7"}
         self.assertAnswer(hook.cgi(self.env, hook.variables(b'{"type": "t"}', path="/webhooks/clerk", headers=headers), b'{"type": "t"}'), 200)
         self.assertEqual(self.receipts(), [("7", "t", "1")])
 
     @hook.slow
     def test_trigger_and_forwards_keep_the_providers_id(self):
-        self.configure("[endpoint g]\npath = /g\nprovider = github\nsecret = k\nid = header:X-Order\ncontext = off\nforward = %s/app\n" % self.app.url)
+        self.write_conf("[endpoint g]\npath = /g\nprovider = github\nsecret = k\nid = header:X-Order\ncontext = off\nforward = %s/app\n" % self.app.url)
         body = b"{}"
         variables = {**hook.variables(body, path="/g", headers={"X-Order": "7"}), **senders.github("k", body, 0, "one")}
         self.assertAnswer(hook.cgi(self.env, variables, body), 200, "accepted")
         forward, = self.dispatch()
         self.assertEqual((forward.headers["Hookonce-Event-Id"], forward.headers["X-GitHub-Delivery"]), ("7", "gh-one"))
-        self.configure(STRIPE + "id = body:type + body:data.object.id\n")
+        self.write_conf(STRIPE + "id = body:type + body:data.object.id\n")
         self.cli("trigger", "--url", self.app.url, "stripe", "invoice.paid")
         sample = json.loads(self.app.requests[-1].body)
         self.assertEqual((sample["id"][:6], sample["type"], sample["data"]["object"]["id"][:3]), ("sample", "invoice.paid", "in_"))
@@ -83,7 +83,7 @@ class EveryProvider(every_sender.Case):
 
     def receive(self, sender, keys, tag):
         """Returns the keys of the endpoint's receipts."""
-        self.configure(sender.section + keys)
+        self.write_conf(sender.section + keys)
         variables, body = sender.sign(json.dumps(sender.sample).replace("{tag}", tag).encode(), tag)
         answer = hook.cgi(self.env, {**hook.variables(body, path="/webhooks/" + sender.name), **variables}, body)
         self.assertIn(answer.status, (200, 204), answer)

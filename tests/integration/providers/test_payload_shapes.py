@@ -19,7 +19,7 @@ class Case(scheme_case.Shape):
     def use(self, name, more="", secret=None):
         self.name = name
         section = presets.section(name, more=more)
-        self.configure(section.replace(presets.secret_of(name), secret) if secret else section)
+        self.write_conf(section.replace(presets.secret_of(name), secret) if secret else section)
 
     def post(self, body, headers=None, **variables):
         return hook.cgi(self.env, hook.variables(body, path="/webhooks/" + self.name, headers=headers or {}, **variables), body)

@@ -15,7 +15,7 @@ HUGGINGFACE_CHANGE = {"event": {"scope": "repo.config", "action": "update"}, "up
 class ProviderQuirks(scheme_case.Shape):
     def use(self, name, more=""):
         self.name = name
-        self.configure(presets.section(name, more=more))
+        self.write_conf(presets.section(name, more=more))
 
     def post(self, event, secret=None, **headers):
         body = json.dumps(event).encode()

@@ -31,9 +31,9 @@ class Case(Forward):
         self.spool = pathlib.Path(web.path("/var/spool"))
         self.spool.mkdir(0o700)
         shutil.chown(self.spool, "www-data", "www-data")
-        self.conf = web.write("/etc/hookonce.conf", "database = %s\nspool = %s\n[endpoint real]\npath = /webhooks/real\nprovider = %s\n"
-                              "secret = %s\nforward = %s/app\n" % (self.db.url, self.spool if spool else "off", provider, SECRET, self.app.url),
-                              0o640, "www-data")
+        self.env["HOOKONCE_CONF"] = web.write("/etc/hookonce.conf", "database = %s\nspool = %s\n[endpoint real]\npath = /webhooks/real\nprovider = %s\n"
+                                              "secret = %s\nforward = %s/app\n" % (self.db.url, self.spool if spool else "off", provider, SECRET, self.app.url),
+                                              0o640, "www-data")
         web.start()
         self.sent = []
         relay = Receiver(self.relay)
@@ -202,7 +202,7 @@ class RealSenders(Case):
         self.await_acknowledged(4)
         self.assertEqual([request.word for request in self.sent[2:]], ["spooled"] * 2)
         self.allow_connections(True)
-        hook.wait_for(lambda: self.operator("worker", "--drain") and not any(self.spool.glob("new/*")), 60, "the replay")
+        hook.wait_for(lambda: self.drain_queue(code=None) and not any(self.spool.glob("new/*")), 60, "the replay")
         self.assertEqual(self.db.sql("SELECT payload #>> '{issue,title}', count(*) FROM webhook_inbox GROUP BY 1 ORDER BY 1"),
                          [("In the outage", "2"), ("Zoë: a+b & 100%", "2")])
         self.assertIntact(["issues"] * 4, ["X-Gitea-Delivery", "X-Gitea-Event", "X-GitHub-Event", "X-Gitea-Signature", "X-Gogs-Signature",

@@ -11,7 +11,7 @@ SIX = [(topic, action) for topic in TOPICS for action in ("created", "updated")]
 
 class Case(Forward):
     def use(self, *keys):
-        self.configure(presets.section("mercadopago", more="".join(key + "\n" for key in keys)))
+        self.write_conf(presets.section("mercadopago", more="".join(key + "\n" for key in keys)))
 
     def request(self, n, topic, action, **members):
         body = json.dumps({"id": n, "type": topic, "action": action, "version": 1, **members}).encode()
@@ -73,7 +73,7 @@ class Bindings(Case):
                 self.db.sql("DELETE FROM calls; DELETE FROM webhook_inbox")
                 self.use("mode = " + mode)
                 self.notify(*SIX, ("payment", "payment.updated"))
-                self.cli("worker", "--drain")
+                self.drain_queue()
                 self.assertEqual(self.calls(), [("cre*", "created"), ("updated", "updated")] * 3)
 
     def test_most_specific_binding_wins(self):
@@ -87,7 +87,7 @@ class Bindings(Case):
         self.bind("updated")
         self.use()
         self.assertEqual(self.notify(*[(CHARGE, "updated")] * 25), ["processed"] * 25)
-        self.assertNotIn("matched nothing", self.operator("causes").stdout)
+        self.assertNotIn("matched nothing", self.hookonce("causes", code=None).stdout)
 
 
 class Filters(Case):
@@ -107,4 +107,4 @@ class Filters(Case):
         self.notify(*[(CHARGE, "updated")] * 25)
         self.dispatch()
         self.assertEqual(len(self.app.requests), 25)
-        self.assertNotIn("matched nothing", self.operator("causes").stdout)
+        self.assertNotIn("matched nothing", self.hookonce("causes", code=None).stdout)

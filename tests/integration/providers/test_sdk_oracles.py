@@ -187,8 +187,8 @@ class SdkOracles(every_sender.Case, Forward):
     def forwarding_section(self, sender):
         """Where the provider signs a time, the tolerance admits a delivery that is an hour old."""
         section = re.sub(r"^tolerance = .*\n", "", sender.section, flags=re.M) + "forward = %s/%s\n" % (self.app.url, sender.name)
-        self.configure(section + "tolerance = 2h\n")
-        return section + "tolerance = 2h\n" * ("does not sign a timestamp" not in self.operator("config").stderr)
+        self.write_conf(section + "tolerance = 2h\n")
+        return section + "tolerance = 2h\n" * ("does not sign a timestamp" not in self.hookonce("config", code=None).stderr)
 
     def forward_all(self, sections, tag, age=0):
         """Delivers an event to each endpoint. Yields each sender with each of its forwards."""

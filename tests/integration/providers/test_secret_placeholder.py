@@ -18,15 +18,14 @@ class SecretPlaceholder(Shape):
     def test_an_upgrade_does_not_stop_deliveries(self):
         """Earlier releases took it literally."""
         responder, body = self.start(ENDPOINT + "forward = http://127.0.0.1:1/{secret}\n"), b'{"id": "1"}'
-        self.assertAnswer(self.send(responder, "/t", body, {"HTTP_X_SIGN": mac(SECRET, body).hex()}), 200, "accepted")
+        self.assertAnswer(responder.post("/t", body, {"HTTP_X_SIGN": mac(SECRET, body).hex()}), 200, "accepted")
 
     def test_a_command_keeps_its_own_syntax(self):
-        self.configure(ENDPOINT + "[sink s]\ntype = exec\ncommand = sh -c \"jq '{secret}'; echo ${secret}\"\n")
-        run = self.operator("config")
-        self.assertEqual(run.returncode, 0, run.stderr)
+        self.write_conf(ENDPOINT + "[sink s]\ntype = exec\ncommand = sh -c \"jq '{secret}'; echo ${secret}\"\n")
+        self.hookonce("config")
 
     def test_in_signed_it_is_part_of_an_hmac(self):
         """config warns that this is no plain hash."""
         responder, body = self.start(ENDPOINT + "signed = {secret}{body}\n"), b'{"id": "1"}'
-        self.assertRegex(self.operator("config").stdout, "# line 9: signed has {secret}.* plain hash .* add algorithm = hash")
-        self.assertAnswer(self.send(responder, "/t", body, {"HTTP_X_SIGN": mac(SECRET, SECRET.encode() + body).hex()}), 200, "ignored")
+        self.assertRegex(self.hookonce("config", code=None).stdout, "# line 9: signed has {secret}.* plain hash .* add algorithm = hash")
+        self.assertAnswer(responder.post("/t", body, {"HTTP_X_SIGN": mac(SECRET, SECRET.encode() + body).hex()}), 200, "ignored")

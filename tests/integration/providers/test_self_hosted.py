@@ -89,8 +89,8 @@ class SelfHosted(Case):
         self.assertEqual((code, err, json.loads(presets.run("providers", "--json", "hmac")[1])[0]["section"]), (0, "", template))
         for old, new in ("file:/etc/hookonce.NAME.secret", SECRET), ("NAME", "acme"), ("SIGNATURE-HEADER", "X-Sign"), ("ID-MEMBER", "id"), ("TYPE-MEMBER", "t"):
             template = template.replace(old, new)
-        self.configure(re.sub(r"(?m)^#(?=\w)", "", template))
-        self.assertEqual(self.operator("config").stderr, "")
+        self.write_conf(re.sub(r"(?m)^#(?=\w)", "", template))
+        self.assertEqual(self.hookonce("config", code=None).stderr, "")
         self.name, self.r, body = "acme", self.start(template), b'{"id": "1", "t": "a"}'
         self.assertAnswer(self.post(body, {"X-Sign": mac(SECRET, body).hex()}), 200, "ignored")
 
@@ -101,10 +101,10 @@ class Commands(Case):
         names = ("alertmanager", "cloudevents", "docker-registry", "ghost", "gitea", "kofi", "meraki", "microsoft-graph", "minio")
         web = servers.Instance("lighttpd", "lighttpd-binpath.conf")
         self.addCleanup(web.stop)
-        self.conf = web.write("/etc/hookonce.conf", "database = %s\n%s" % (self.db.url, "".join(map(presets.section, names))), 0o640, "www-data")
+        self.env["HOOKONCE_CONF"] = web.write("/etc/hookonce.conf", "database = %s\n%s" % (self.db.url, "".join(map(presets.section, names))), 0o640, "www-data")
         web.start()
         for name in names:
             url = "http://127.0.0.1:%d/webhooks/%s" % (web.port, name)
             self.assertRegex(self.cli("selftest", "--endpoint", name, url), r"ok +a new event")
-        self.assertIn("verified and stored a signed self-test event", self.operator("doctor", url.replace("minio", "microsoft-graph")).stdout)
-        self.assertIn("use hookonce send", self.operator("sign", "--endpoint", "microsoft-graph", self.conf).stderr)
+        self.assertIn("verified and stored a signed self-test event", self.hookonce("doctor", url.replace("minio", "microsoft-graph"), code=None).stdout)
+        self.assertIn("use hookonce send", self.hookonce("sign", "--endpoint", "microsoft-graph", self.conf, code=None).stderr)

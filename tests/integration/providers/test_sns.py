@@ -28,7 +28,7 @@ class Sns(Shape):
 
     def post(self, message):
         variables, body = sns.request(message)
-        return self.send(self.server, "/webhooks/sns", body, variables)
+        return self.server.post("/webhooks/sns", body, variables)
 
     def calls(self):
         return [call.path for call in self.aws.requests]
@@ -39,7 +39,7 @@ class Sns(Shape):
     def test_headers_are_stored(self):
         variables, body = sns.request(self.message())
         headers = {"HTTP_X_AMZ_SNS_MESSAGE_TYPE": "Notification", "HTTP_X_AMZ_SNS_TOPIC_ARN": sns.TOPIC}
-        self.assertAnswer(self.send(self.server, "/webhooks/sns", body, {**variables, **headers}), 200)
+        self.assertAnswer(self.server.post("/webhooks/sns", body, {**variables, **headers}), 200)
         self.assertCountEqual(self.db.sql("SELECT key FROM webhook_inbox, jsonb_each(request -> 'headers')"),
                               [("x-amz-sns-message-type",), ("x-amz-sns-topic-arn",)])
 
@@ -109,7 +109,7 @@ class Sns(Shape):
         self.assertEqual(self.calls(), [sns.CERT_PATH, "/?Token=t"])
         self.confirmation = 500
         self.assertAnswer(self.post(self.subscription(MessageId="m4")), 200, "parked")
-        self.assertIn("?Token=t", self.operator("show", "m4").stdout)
+        self.assertIn("?Token=t", self.hookonce("show", "m4", code=None).stdout)
 
     @hook.slow
     def test_aws_validator_agrees(self):

@@ -32,7 +32,7 @@ class Bodies(Shape):
     def post(self, body, kind=JSON, status=200, **headers):
         if not isinstance(body, bytes):
             body = (body if isinstance(body, str) else json.dumps(body)).encode()
-        answer = self.send(self.r, "/e", body, {"CONTENT_TYPE": kind, "HTTP_X_SIG": mac(SECRET, body).hex(), **headers})
+        answer = self.r.post("/e", body, {"CONTENT_TYPE": kind, "HTTP_X_SIG": mac(SECRET, body).hex(), **headers})
         self.assertEqual(answer.status, status, (body[:200], answer))
         return answer.word
 
@@ -119,7 +119,7 @@ class Kept(Bodies):
     def test_challenge(self):
         self.begin(SIGNED + "challenge = body:ask\n")
         body = b'{"ask": "a"}'
-        self.assertEqual(self.send(self.r, "/e", body, {"HTTP_X_SIG": mac(SECRET, body).hex()}).json, {"ask": "a"})
+        self.assertEqual(self.r.post("/e", body, {"HTTP_X_SIG": mac(SECRET, body).hex()}).json, {"ask": "a"})
         self.assertEqual(self.stored(), {})
 
 

@@ -29,14 +29,14 @@ class Rule(Shape):
         return hook.cgi(self.env, hook.variables(body, **request), body)
 
     def test_a_document_needs_its_end(self):
-        self.configure(ENDPOINTS)
+        self.write_conf(ENDPOINTS)
         for kind, body in DOCUMENTS.items():
             for part in b"", body[:-4]:
                 self.assertAnswer(self.post(part, kind), 400, "body_short")
             self.assertAnswer(self.post(body, kind, **CHUNKED), 200, "ignored")
 
     def test_text_needs_a_length_or_a_signature(self):
-        self.configure(ENDPOINTS)
+        self.write_conf(ENDPOINTS)
         for kind, body in TEXTS.items():
             self.assertAnswer(self.post(body, kind, **CHUNKED), 411, "body_undelimited")
             self.assertAnswer(self.post(body, kind), 200, "ignored")
@@ -44,7 +44,7 @@ class Rule(Shape):
 
     def test_an_upload_that_the_server_has_abandoned(self):
         """Apache closes the program's output when an upload breaks. What has arrived by then may look whole."""
-        self.configure(ENDPOINTS)
+        self.write_conf(ENDPOINTS)
         body, (reader, output) = b"{}", os.pipe()
         request = hook.variables(body, path="/webhooks/token", CONTENT_TYPE="application/json", HTTP_X_TOKEN=TOKEN, HTTP_X_ID="1", **CHUNKED)
         os.close(reader)
@@ -54,11 +54,11 @@ class Rule(Shape):
         self.assertAnswer(hook.cgi(self.env, request, body), 200, "ignored")
 
     def test_the_status_is_one_that_the_sender_retries(self):
-        self.configure(ENDPOINTS + "retry_on = 5xx\n")
+        self.write_conf(ENDPOINTS + "retry_on = 5xx\n")
         self.assertAnswer(self.post(b"{", "application/json"), 503, "body_short")
 
     def test_a_cloudevent_in_binary_mode(self):
-        self.configure("[endpoint c]\npath = /webhooks/token\nprovider = cloudevents\nsecret = %s\n" % TOKEN)
+        self.write_conf("[endpoint c]\npath = /webhooks/token\nprovider = cloudevents\nsecret = %s\n" % TOKEN)
         headers = {"Authorization": "Bearer " + TOKEN, "Ce-Specversion": "1.0", "Ce-Id": "1", "Ce-Source": "/s", "Ce-Type": "t"}
         self.assertAnswer(self.post(b'{"a"', "application/json", headers=headers), 400, "body_short")
         self.assertAnswer(self.post(b'{"a": 1}', "application/json", headers=headers), 200, "ignored")

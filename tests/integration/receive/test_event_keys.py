@@ -78,7 +78,7 @@ class Recurring(retry_case.Case):
         for days in 390, 40:
             self.expect("processed", events)
             self.advance(days * DAY)
-        self.command("purge")
+        self.hookonce("purge")
         self.expect("processed", events[:3])
         self.expect("duplicate", events[:3])
         self.assertEqual((len(self.effects()), len(set(self.effects())), max(map(len, self.effects()))), (7, 7, 255))
@@ -132,7 +132,7 @@ class PreviousId(retry_case.Case):
     def test_purged_or_expired(self):
         self.correct("body:id", "digest", EVENT)
         self.advance(40 * DAY)
-        self.command("purge")
+        self.hookonce("purge")
         self.expect("duplicate", EVENT)
         self.expect("processed", {**EVENT, "at": 2})
         for old, word in ("body:id", "processed"), ("header:Delivery", "duplicate"):
@@ -144,7 +144,7 @@ class PreviousId(retry_case.Case):
     def purge(self, digest=True):
         """Before schema version 13, purge left no digest. Migration 046 gives such a receipt an empty one."""
         self.advance(40 * DAY)
-        self.command("purge")
+        self.hookonce("purge")
         if not digest:
             self.db.sql("UPDATE webhook_inbox SET purged_digest = ''")
 
@@ -166,6 +166,6 @@ class PreviousId(retry_case.Case):
     def test_purged_within_the_window(self):
         self.correct("body:id", "digest", EVENT)
         self.advance(7200)
-        self.command("purge", "--payload", "1h")
+        self.hookonce("purge", "--payload", "1h")
         self.expect("duplicate", EVENT)
         self.expect("processed", {**EVENT, "at": 2})

@@ -3,7 +3,6 @@ played as it is: most send again until the answer is 2xx, the others never do.""
 import concurrent.futures
 import contextlib
 import os
-import subprocess
 import time
 
 import hook
@@ -49,7 +48,7 @@ class Answers(hook.Case):
             with self.subTest(row[0], again=True):
                 self.assertTaken(row, self.send(row), "processed")
         self.db.sql("UPDATE webhook_inbox SET available_at = now() WHERE processed_at IS NULL")
-        subprocess.run([hook.OPERATOR, "worker", "--drain"], env=self.env, check=True, capture_output=True)
+        self.drain_queue()
         for row in senders.ROWS:
             with self.subTest(row[0], repeat=True):
                 self.assertTaken(row, self.send(row), "duplicate")

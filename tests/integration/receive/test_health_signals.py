@@ -5,7 +5,6 @@ import glob
 import hmac
 import json
 import struct
-import subprocess
 import tempfile
 import time
 
@@ -37,11 +36,6 @@ class Signals(Program):
         self.addCleanup(directory.cleanup)
         self.env = hook.environment(HOOKONCE_CONF=self.write(CONF % (self.db.url, hook.SECRET)), TMPDIR=directory.name)
 
-    def cli(self, *args, code=0):
-        run = subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, code, run.stdout + run.stderr)
-        return run.stdout
-
     def break_inbox(self):
         self.db.sql("ALTER TABLE webhook_inbox ADD CONSTRAINT broken CHECK (false)")
 
@@ -65,22 +59,22 @@ class Failures(Signals):
     @hook.slow
     def test_open_until_stored(self):
         self.fail_event()
-        self.cli("purge", "--answers", "1s")
+        self.hookonce("purge", "--answers", "1s")
         self.assertEqual(self.open(), [("evt_1", "1")])
         self.db.sql("ALTER TABLE webhook_inbox DROP CONSTRAINT broken")
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
         self.assertEqual(self.open(), [])
-        self.cli("purge")
+        self.hookonce("purge")
         self.db.sql("UPDATE webhook_failures SET resolved_at = resolved_at - interval '5 years'")
-        self.cli("purge")
+        self.hookonce("purge")
         self.assertEqual(self.db.count("webhook_failures"), 0)
 
     @hook.slow
     def test_searchable(self):
         self.fail_event()
         for args in (("show", "evt_1"), ("find", "evt_"), ("find", "billing")):
-            self.assertIn("broken", self.cli(*args))
-            self.assertEqual([e["event_type"] for e in json.loads(self.cli(*args, "--json"))], ["invoice.paid"])
+            self.assertIn("broken", self.hookonce(*args).stdout)
+            self.assertEqual([e["event_type"] for e in json.loads(self.hookonce(*args, "--json").stdout)], ["invoice.paid"])
         for page in ("event", "about"):
             response = self.ask(page + "?id=evt_1")
             self.assertEqual(response.status, 200)
@@ -90,12 +84,12 @@ class Failures(Signals):
     def test_skip(self):
         self.fail_event()
         self.cgi(hook.paid("evt_2"))
-        self.cli("show", "evt_2")
-        self.cli("skip", "evt_1", "--note", "refunded", "--dry-run")
+        self.hookonce("show", "evt_2")
+        self.hookonce("skip", "evt_1", "--note", "refunded", "--dry-run")
         self.assertEqual(len(self.open()), 2)
-        self.cli("skip", "evt_1", "--note", "refunded", "--yes")
+        self.hookonce("skip", "evt_1", "--note", "refunded", "--yes")
         self.assertEqual(self.open(), [("evt_2", "1")])
-        self.assertIn("refunded", self.cli("log"))
+        self.assertIn("refunded", self.hookonce("log").stdout)
 
     @contextlib.contextmanager
     def outage(self):
@@ -129,14 +123,14 @@ class Failures(Signals):
         body = json.dumps([{"id": "e%d" % n, "type": "sent"} for n in range(1005)]).encode()
         headers = {"X-Signature": hmac.digest(b"list-secret", body, "sha256").hex()}
         self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/list", headers=headers), body), 500)
-        hook.wait_for(lambda: self.cli("find", "list") and len(self.open()) == 1001, 60)
+        hook.wait_for(lambda: self.hookonce("find", "list").stdout and len(self.open()) == 1001, 60)
         self.assertEqual(self.open()[-1], ("hookonce.overflow", "5"))
 
     @hook.slow
     def test_table_overflows(self):
         self.db.sql("INSERT INTO webhook_failures SELECT 'stripe', 'billing', n, 't', 'r', NULL, now(), now(), 1 FROM generate_series(1, 10000) AS n")
         self.fail_event()
-        hook.wait_for(lambda: self.cli("find", "billing") and self.db.count("webhook_open_failures", "overflow"), 60)
+        hook.wait_for(lambda: self.hookonce("find", "billing").stdout and self.db.count("webhook_open_failures", "overflow"), 60)
         self.assertEqual(self.db.count("webhook_failures"), 10001)
 
 
@@ -150,12 +144,12 @@ class Traffic(Signals):
         server = Receiver(forward)
         self.addCleanup(server.close)
         url = server.url + hook.PATH
-        self.cli("selftest", url, "--endpoint", "billing")
-        self.cli("trigger", "stripe", "invoice.paid", "--url", url)
-        self.cli("trigger", "stripe", "invoice.paid", "--url", url + "x", code=1)
-        self.cli("send", "--forged", "--endpoint", "billing", "--url", url, __file__, code=1)
+        self.hookonce("selftest", url, "--endpoint", "billing")
+        self.hookonce("trigger", "stripe", "invoice.paid", "--url", url)
+        self.hookonce("trigger", "stripe", "invoice.paid", "--url", url + "x", code=1)
+        self.hookonce("send", "--forged", "--endpoint", "billing", "--url", url, __file__, code=1)
         self.db.sql("ALTER TABLE invoices ADD CHECK (false) NOT VALID")
-        self.cli("trigger", "stripe", "invoice.paid", "--url", url, code=1)
+        self.hookonce("trigger", "stripe", "invoice.paid", "--url", url, code=1)
         responder.stop()
         self.assertEqual(self.db.sql("SELECT DISTINCT status, test FROM webhook_answers ORDER BY 1"), [(s, "t") for s in ("200", "400", "404", "500")])
         self.assertEqual(self.db.sql("SELECT test, count(*) FROM webhook_inbox GROUP BY 1"), [("t", "5")])

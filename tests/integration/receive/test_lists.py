@@ -35,7 +35,7 @@ class Lists(scheme_case.ListCase):
         self.db.sql(HANDLER)
 
     def begin(self, more="", url=None):
-        self.configure(self.SECTION % "body" + more)
+        self.write_conf(self.SECTION % "body" + more)
         if url:
             with open(self.conf, "w") as f:
                 f.write("database = %s\n%s" % (url, self.SECTION % "body" + more))
@@ -57,7 +57,7 @@ class Lists(scheme_case.ListCase):
         ids = list(range(40, 0, -1))
         self.assertAnswer(self.post(self.begin("mode = async\n"), events(ids)), 200, "accepted")
         self.assertEqual(self.applied(), [])
-        self.operator("worker", "--drain")
+        self.drain_queue(code=None)
         self.assertEqual(self.applied(), ids)
 
     def test_failures_stay_with_their_element(self):
@@ -71,7 +71,7 @@ class Lists(scheme_case.ListCase):
         with servers.Lock(self.db, "SELECT pg_advisory_lock(1)"):
             self.assertAnswer(self.post(self.begin("deadline = 300ms\n"), events(range(20), do={2: "wait"})), 200, "accepted")
             self.assertEqual(self.db.count("webhook_inbox", "attempts = 0"), 20)
-        self.operator("worker", "--drain")
+        self.drain_queue(code=None)
         self.assertEqual(self.applied(), list(range(20)))
 
     def test_handler_ends_the_session(self):
@@ -88,7 +88,7 @@ class Lists(scheme_case.ListCase):
         r, slow = self.begin("mode = async\n"), events([1], do={1: "wait"})
         self.post(r, slow)
         with concurrent.futures.ThreadPoolExecutor() as pool, servers.Lock(self.db, "SELECT pg_advisory_lock(1)"):
-            pool.submit(self.operator, "worker", "--drain")
+            pool.submit(self.drain_queue, code=None)
             self.wait_for_handler()
             self.assertAnswer(self.post(r, slow + events([1], "other") + events([2])), 200, "accepted")
         self.assertEqual(self.applied(), [1, 2])
@@ -187,7 +187,7 @@ class Lists(scheme_case.ListCase):
         lists = [events(random.Random(seed).sample(range(60), 60)) for seed in range(3)]
         with concurrent.futures.ThreadPoolExecutor() as pool:
             self.assertEqual([answer.status for answer in pool.map(self.post, responders, lists)], [200] * 3)
-        self.operator("worker", "--drain")
+        self.drain_queue(code=None)
         self.assertEqual(sorted(self.applied()), list(range(60)))
 
     def test_concurrent_lists_keep_a_variant_once(self):

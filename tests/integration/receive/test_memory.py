@@ -65,7 +65,7 @@ class Memory(hook.Case):
         rested = everything - self.db.count("ledger_entries")
         self.assertLess(rested, 10)
         for words in (["retry", "--state", "resting", "--yes"], ["worker", "--drain"]):
-            subprocess.run([hook.OPERATOR, *words], env=self.env, check=True, capture_output=True)
+            self.hookonce(*words)
         self.assertEqual(self.db.count("ledger_entries"), everything)
 
     @hook.slow

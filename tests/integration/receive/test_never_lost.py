@@ -107,8 +107,7 @@ class NeverLost(every_sender.Case):
 
     def work(self):
         self.db.sql("UPDATE webhook_inbox SET available_at = now() WHERE processed_at IS NULL AND isfinite(available_at)")
-        run = self.operator("worker", "--drain")
-        self.assertEqual(run.returncode, 0, run.stderr)
+        self.drain_queue()
 
     def play(self, history, senders, count):
         spool = pathlib.Path(hook.tempfile.mkdtemp(prefix="spool", dir="/var/tmp"))

@@ -34,7 +34,7 @@ class Case(Shape):
 
     def post(self, endpoint, members, signs=None, **variables):
         body = json.dumps(members).encode()
-        return self.send(self.r, "/" + endpoint, body, {"HTTP_X_SIG": mac("k3y", signs(body) if signs else body).hex(), **variables})
+        return self.r.post("/" + endpoint, body, {"HTTP_X_SIG": mac("k3y", signs(body) if signs else body).hex(), **variables})
 
     def stored(self, endpoint, column="event_id"):
         return [row[0] for row in self.db.sql("SELECT %s FROM webhook_inbox WHERE endpoint = '%s' ORDER BY received_at, 1" % (column, endpoint))]
@@ -144,7 +144,7 @@ class Table(Case):
             self.r = self.start(self.configuration(name, keys))
             self.assertEqual([key for key in keys if not getattr(self, "key_" + key)(lambda v, name=name: {name: v})], [])
             self.r.stop()
-        self.assertEqual(self.operator("config").stdout.count("control character"), len(self.KEYS))
+        self.assertEqual(self.hookonce("config", code=None).stdout.count("control character"), len(self.KEYS))
 
 
 class Keys(Case):

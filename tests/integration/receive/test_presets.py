@@ -263,8 +263,7 @@ class Commands(hook.Case):
         """What is printed is what a handler gets: the shipped one books it."""
         code, event, err = run("trigger", "--print", "stripe", "invoice.paid", env=self.env)
         self.assertEqual((code, err), (0, ""))
-        got = subprocess.run([hook.OPERATOR, "handlers", "test", "invoice.paid", "-"], env=self.env, input=event,
-                             capture_output=True, text=True)
+        got = self.hookonce("handlers", "test", "invoice.paid", "-", code=None, input=event)
         self.assertIn("processed", got.stdout)
         self.assertRegex(got.stdout, r'ledger_entries .*"amount": 2000')
         self.assertEqual(self.db.counts("webhook_inbox", "ledger_entries"), [0, 0])

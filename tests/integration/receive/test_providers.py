@@ -191,8 +191,7 @@ class Providers(hook.Case):
             with self.subTest(mode):
                 self.assertAnswer(r.post("/shopify", one, shopify(PLAIN, one, 0, "x")), 200, "duplicate")
                 self.assertAnswer(r.post("/shopify", two, shopify(PLAIN, two, 0, "x")), 200, first)
-                subprocess.run([hook.OPERATOR, "worker", "--drain", "--config", self.conf], check=True,
-                               capture_output=True)
+                self.drain_queue()
                 self.assertEqual(self.db.sql("SELECT tag FROM done ORDER BY 1"), [("one",), ("two",)])
             r.stop()
 
@@ -218,8 +217,7 @@ class Providers(hook.Case):
                     headers = {"HTTP_X_HUBSPOT_SIGNATURE_V3": b64(mac(b"k", (signed % (body.decode(), t)).encode())),
                                "HTTP_X_HUBSPOT_REQUEST_TIMESTAMP": str(t)}
                     self.assertAnswer(r.post("/crm", body + change, headers), status, word)
-                subprocess.run([hook.OPERATOR, "worker", "--drain", "--config", self.conf], check=True,
-                               capture_output=True)
+                self.drain_queue()
                 self.assertEqual(self.db.sql("SELECT id, amount FROM seen ORDER BY id"),
                                  [("1", "1.10"), ("2", "12345678901234567890.50"), ("3", "")])
             r.stop()
@@ -247,8 +245,7 @@ class Providers(hook.Case):
             with self.subTest(more):
                 self.assertAnswer(r.post("/standard", body, v), 200, "ignored")
                 self.assertEqual(self.receipts()[-1][:4], ("standard-webhooks", "standard", "msg_" + want, want))
-                printed = subprocess.run([hook.OPERATOR, "config", "--config", self.conf], capture_output=True,
-                                         text=True, check=True).stdout
+                printed = self.hookonce("config").stdout
                 self.assertIn("provider = standard-webhooks\n", printed)
                 self.assertIn("\n" + more, printed)
             r.stop()

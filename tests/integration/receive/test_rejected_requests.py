@@ -31,7 +31,7 @@ class Case(health_case.Case):
         return self.samples()
 
     def samples(self, *args):
-        run = self.run_("rejected", "--json", *args)
+        run = self.hookonce("rejected", "--json", *args, code=None)
         health_case.check_flushed(run.stderr)
         return json.loads(run.stdout)
 

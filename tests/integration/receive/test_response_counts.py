@@ -176,7 +176,7 @@ class Alarms(Counted):
     """Each way in which an inbox can fail without a receipt makes status --check say so."""
 
     def check(self, *args):
-        run = subprocess.run([hook.OPERATOR, "status", "--check", *args], env=self.env, capture_output=True, text=True)
+        run = self.hookonce("status", "--check", *args, code=None)
         self.assertEqual(run.stderr, "")
         self.assertEqual(run.stdout.count("\n"), 1, run.stdout)
         return run.returncode, run.stdout
@@ -245,8 +245,7 @@ class Alarms(Counted):
 
     def test_tables_too_old(self):
         self.db.sql("DROP TABLE webhook_answers, webhook_responders CASCADE; DELETE FROM hookonce_versions WHERE version > 8")
-        run = subprocess.run([hook.OPERATOR, "status", "--check"], env=self.env, capture_output=True, text=True)
-        self.assertEqual(run.returncode, 2)
+        run = self.hookonce("status", "--check", code=2)
         self.assertRegex(run.stdout, "the schema version is 8, [0-9]+ is required: run hookonce migrate")
 
     def history(self, endpoint, weeks, hours, until="now()"):
@@ -281,9 +280,9 @@ class Alarms(Counted):
             self.db.sql("INSERT INTO webhook_answers SELECT date_trunc('hour', at, 'UTC'), endpoint, 'h 1', 200, 'processed', 4, at, NULL"
                         "  FROM generate_series(now() - interval '%d days', now() - interval '%d days', '1 hour') AS at,"
                         "       unnest('{billing,gone}'::text[]) AS endpoint" % (days + 35, days))
-            subprocess.run([hook.OPERATOR, "purge"], env=self.env, check=True, stdout=subprocess.DEVNULL)
+            self.hookonce("purge")
             self.assertIn("billing: silent for %dd 0h, in which about " % days, self.check()[1])
-            said = subprocess.run([hook.OPERATOR, "status", "--prometheus"], env=self.env, check=True, capture_output=True, text=True).stdout
+            said = self.hookonce("status", "--prometheus").stdout
             self.assertEqual(re.findall('(?m)^hookonce_endpoint_silent{endpoint="(.*)"} 1', said), ["billing"])
         self.assertEqual(self.check("--warn-silent", "99d")[0], 1)
 

@@ -23,13 +23,13 @@ class Defaults(retry_case.Case):
                 ("retry_on = 5xx", "sync", 300), ("retry_on = 503", "auto", 300), ("retry_on = unknown", "auto", 300),
                 ("retry_suspends = on", "auto", 300), ("sends_once = on", "auto", 300)):
             self.endpoint(retry_case.TIMED + "id = body:id\n" + keys)
-            shown = dict(re.findall(r"(?m)^(\w+) = (.*)", self.command("config").stdout))
+            shown = dict(re.findall(r"(?m)^(\w+) = (.*)", self.hookonce("config").stdout))
             self.assertEqual((shown["mode"], int(shown["tolerance"])), (mode, tolerance), keys)
 
     def test_released_outage_behaviour(self):
         """Supabase uses up its retries at once, and Revolut retries a 503."""
         self.configure(supabase="")
-        self.assertIn("sends_once = on", self.command("config").stdout)
+        self.assertIn("sends_once = on", self.hookonce("config").stdout)
         self.assertIn("503 during", presets.run("providers", "revolut")[1])
 
     def test_invalid_values(self):
@@ -37,7 +37,7 @@ class Defaults(retry_case.Case):
                      "retry_schedule = 10000 x 1000d", "retry_on = 429,503", "retry_signature = new", "recurring = a*b",
                      "duplicate_window = 0", "id = for a", "id = for  use digest", "previous_id = for a use nothing"):
             self.endpoint("id = digest\n" + line)
-            self.assertIn(line.split()[0] + " must", self.command("config", code=3).stderr)
+            self.assertIn(line.split()[0] + " must", self.hookonce("config", code=3).stderr)
 
     def test_failure_status(self):
         """A failure that is sent as 429 is still reported as a failure."""
@@ -82,7 +82,7 @@ class SignatureReuse(retry_case.Case):
         self.assertEqual((self.db.sql("SELECT event_id FROM webhook_inbox ORDER BY 1"), len(self.files("bad"))), ([("a",), ("c",)], 1))
         for days, left in (0, 3), (40, 0):
             self.db.sql("UPDATE hookonce_signatures SET expires_at = expires_at - interval '%d days'" % days)
-            self.command("purge")
+            self.hookonce("purge")
             self.assertEqual(self.db.count("hookonce_signatures"), left)
 
     def test_unsigned_id(self):

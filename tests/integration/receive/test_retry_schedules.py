@@ -54,8 +54,7 @@ class RetrySchedules(every_sender.Case):
         self.addCleanup(hook.shutil.rmtree, self.spool)
 
     def succeed(self, *args):
-        run = self.operator(*args)
-        self.assertEqual(run.returncode, 0, run.stderr)
+        self.hookonce(*args)
 
     def attempt(self, responder, senders, now):
         requests = []
@@ -68,7 +67,7 @@ class RetrySchedules(every_sender.Case):
 
     def play(self, senders, failure, responses_lost):
         """failure(now) makes the state at that time. Returns each endpoint's acknowledged deliveries."""
-        self.configure("spool = %s\n" % self.spool + "".join(s.section for s in senders))
+        self.write_conf("spool = %s\n" % self.spool + "".join(s.section for s in senders))
         due = {s.name: attempts(self.presets[s.provider]) for s in senders}
         responder, acknowledged, before = self.responder(4), collections.Counter(), 0
         for now in sorted(set(range(0, HOUR + 1, CRON)).union(*due.values())):
@@ -100,10 +99,10 @@ class RetrySchedules(every_sender.Case):
         if now == 0:
             self.db.sql("INSERT INTO broken DEFAULT VALUES")
         elif now < HOUR and now % CRON == 0:
-            self.operator("worker", "--drain")
+            self.drain_queue(code=None)
         elif now == HOUR:
             self.outcomes["dead-lettered"] += self.db.count("webhook_inbox", "processed_at IS NULL AND available_at = 'infinity'")
-            self.assertIn(self.operator("status", "--check").returncode, (1, 2))
+            self.assertIn(self.hookonce("status", "--check", code=None).returncode, (1, 2))
             self.db.empty("broken")
             self.succeed("retry", "--state", "resting", "--yes")
 
@@ -113,7 +112,7 @@ class RetrySchedules(every_sender.Case):
         elif now == HOUR:
             self.outcomes["spooled"] += len(list(self.spool.glob("new/*")))
             self.allow_connections(True)
-            hook.wait_for(lambda: self.operator("worker", "--drain") and not any(self.spool.glob("new/*")), 60, "the replay")
+            hook.wait_for(lambda: self.drain_queue(code=None) and not any(self.spool.glob("new/*")), 60, "the replay")
 
     def test_broken_handler(self):
         self.simulate(self.broken_handler)

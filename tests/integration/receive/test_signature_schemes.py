@@ -42,24 +42,24 @@ class Tokens(Shape):
             body = b'{"update_id": 10000, "message": {"text": "hi"}}'
             with self.subTest(way):
                 for forged in (other, secret[:-1], secret + "x", secret.upper(), "x"):
-                    answer = self.send(r, "/t", body, proof(forged))
+                    answer = r.post("/t", body, proof(forged))
                     self.assertAnswer(answer, 400, "signature_mismatch")
                     self.assertNotIn(forged if forged != "x" else secret, answer.log)
                 nothing = {k: None for k in proof("")}
-                self.assertEqual(self.send(r, "/t", body, nothing).status, 400 if way != "path" else 404)
+                self.assertEqual(r.post("/t", body, nothing).status, 400 if way != "path" else 404)
                 if way != "path":
-                    self.assertEqual(self.send(r, "/t", body, proof("")).status, 400)
-                self.assertAnswer(self.send(r, "/t", body, proof(secret)), 200, "ignored")
-                self.assertAnswer(self.send(r, "/t", body, proof(secret)), 200, "duplicate")
+                    self.assertEqual(r.post("/t", body, proof("")).status, 400)
+                self.assertAnswer(r.post("/t", body, proof(secret)), 200, "ignored")
+                self.assertAnswer(r.post("/t", body, proof(secret)), 200, "duplicate")
                 # nothing is signed: whoever has the secret says what he likes
-                self.assertAnswer(self.send(r, "/t", body.replace(b"10000", b"10001"), proof(secret)), 200, "ignored")
+                self.assertAnswer(r.post("/t", body.replace(b"10000", b"10001"), proof(secret)), 200, "ignored")
                 self.assertEqual(self.receipts(), [("10000", "update", "2"), ("10001", "update", "1")])
             r.stop()
 
     def test_authorization_without_its_scheme(self):
         r = self.start(SECTION % ("", TOKEN) + self.WAYS["basic"][0])
         for value in (TOKEN, "Bearer " + TOKEN, "Basic " + TOKEN, "Basic", "Basic !"):
-            self.assertAnswer(self.send(r, "/t", b"{}", {"HTTP_AUTHORIZATION": value}), 400, "signature_malformed")
+            self.assertAnswer(r.post("/t", b"{}", {"HTTP_AUTHORIZATION": value}), 400, "signature_malformed")
 
     def test_secret_in_the_path_is_told_nobody(self):
         """Guarantee 9, but not at the secret's price: no line of the log and no table has it, also when the rest of the
@@ -71,7 +71,7 @@ class Tokens(Shape):
                                    ("", "/t/%s/x" % TOKEN, 404), ("/" + TOKEN, "/x", 404), ("", "/t/fixed", 400),
                                    ("", "/t/", 404), ("", "/t/{secret}", 400)):
             n += 1
-            answer = self.send(r, "", b'{"update_id": %d}' % n, {"SCRIPT_NAME": script, "PATH_INFO": info})
+            answer = r.post("", b'{"update_id": %d}' % n, {"SCRIPT_NAME": script, "PATH_INFO": info})
             with self.subTest(script + info):
                 self.assertEqual(answer.status, want, answer)
             log += answer.log + repr(answer)
@@ -79,7 +79,7 @@ class Tokens(Shape):
         dump = subprocess.run(["pg_dump", "--inserts", self.db.url], capture_output=True, text=True, check=True).stdout
         self.assertIn("no_such_endpoint", dump)
         self.assertNotIn(TOKEN, log + dump)
-        self.assertNotIn(TOKEN, self.operator("config").stdout)
+        self.assertNotIn(TOKEN, self.hookonce("config", code=None).stdout)
 
     def test_mistakes(self):
         """What could never match, or would let anybody in, is refused before the first delivery."""
@@ -103,12 +103,12 @@ class Tokens(Shape):
         with open(body, "w") as f:
             f.write('{"update_id": 1}')
         for way, (keys, proof) in self.WAYS.items():
-            self.configure(SECTION % ("/{secret}" * (way == "path"), TOKEN) + keys)
-            printed = self.operator("config").stdout
+            self.write_conf(SECTION % ("/{secret}" * (way == "path"), TOKEN) + keys)
+            printed = self.hookonce("config", code=None).stdout
             for line in keys.splitlines():
                 self.assertIn(line + "\n", printed)
             if "HTTP_" in str(proof("")):
-                header, value = self.operator("sign", "--endpoint", "t", body).stdout.splitlines()[0].split(": ", 1)
+                header, value = self.hookonce("sign", "--endpoint", "t", body, code=None).stdout.splitlines()[0].split(": ", 1)
                 self.assertEqual({"HTTP_" + header.upper().replace("-", "_"): value.replace("Bearer", "bearer")},
                                  proof(TOKEN))
 
@@ -133,7 +133,7 @@ class Names(Shape):
         for body in {"MessageID": "m"}, {"MessageID": "m" * 250, "RecordType": "Open"}:
             self.assertAnswer(r.post("/p", json.dumps(body).encode(), headers), 200, "ignored")
         self.assertEqual([len(x[0]) for x in self.receipts()[4:]], [64, 64])
-        self.assertIn("id = body:MessageID + header:X-Part + body:RecordType\n", self.operator("config").stdout)
+        self.assertIn("id = body:MessageID + header:X-Part + body:RecordType\n", self.hookonce("config", code=None).stdout)
         for wrong in ("body:a + body:", "body:a + header:", "body:%s + digest" % ("x" * 5000)):
             self.assertIn("id must be", self.refused(keys + "type = is:a\nid = %s\n" % wrong))
 
@@ -144,7 +144,7 @@ class Challenges(Shape):
             "prefix = sha256=\nid = digest\ntype = body:object\n")
 
     def ask(self, r, path, query="", method="GET", body=b"", **more):
-        return self.send(r, path, body, {"QUERY_STRING": query, "CONTENT_TYPE": None, **more}, method)
+        return r.post(path, body, {"QUERY_STRING": query, "CONTENT_TYPE": None, **more}, method)
 
     def assertEcho(self, answer, text, kind="text/plain; charset=utf-8"):
         self.assertAnswer(answer, 200)
@@ -214,8 +214,8 @@ class Challenges(Shape):
 
         def zoom(key, body):
             t = int(hook.time.time())
-            return self.send(r, "/z", body, {"HTTP_X_ZM_REQUEST_TIMESTAMP": str(t), "HTTP_X_ZM_SIGNATURE":
-                                             "v0=" + mac(key, b"v0:%d:" % t + body).hex()})
+            return r.post("/z", body, {"HTTP_X_ZM_REQUEST_TIMESTAMP": str(t), "HTTP_X_ZM_SIGNATURE":
+                                       "v0=" + mac(key, b"v0:%d:" % t + body).hex()})
         body = b'{"event": "endpoint.url_validation", "payload": {"plainToken": "qgg8vlvZRS6UYooatFL8Aw"}}'
         self.assertEqual(zoom("k", body).json, {"plainToken": "qgg8vlvZRS6UYooatFL8Aw",
                                                 "encryptedToken": mac("k", b"qgg8vlvZRS6UYooatFL8Aw").hex()})
@@ -224,8 +224,8 @@ class Challenges(Shape):
         self.assertNotIn(mac("k", b"qgg8vlvZRS6UYooatFL8Aw").hex(), repr(answer))
         self.assertAnswer(zoom("k", b'{"event": "meeting.ended", "payload": {}}'), 200, "ignored")
         asks = b'{"challenge": "3eZbrw1"}'
-        self.assertEqual(self.send(r, "/n/k", asks, {}).json, {"challenge": "3eZbrw1"})
-        self.assertAnswer(self.send(r, "/n/other", asks, {}), 400, "signature_mismatch")
+        self.assertEqual(r.post("/n/k", asks, {}).json, {"challenge": "3eZbrw1"})
+        self.assertAnswer(r.post("/n/other", asks, {}), 400, "signature_mismatch")
         self.assertEqual([x[1] for x in self.receipts()], ["meeting.ended"])
 
     def test_mistakes(self):
@@ -269,7 +269,7 @@ class PublicKeys(Shape):
             for n, secret in enumerate(forms):
                 keys = ("[endpoint p]\npath = /p\nprovider = hmac\nalgorithm = %s\nencoding = base64\nheader = X-Sign\n"
                         "timestamp = X-Time\nsigned = {time}{body}\nid = body:id\ntype = is:a\nsecret = %s\n")
-                self.configure(keys % (name, secret))
+                self.write_conf(keys % (name, secret))
                 r = self.responder(PUBLIC_KEY=pem.replace("\r\n", "\\n"))
                 t, body = str(int(hook.time.time())), b'{"id": "%s%d"}' % (name.encode(), n)
                 with self.subTest(name, secret=secret):
@@ -278,8 +278,8 @@ class PublicKeys(Shape):
                         headers = {"HTTP_X_TIME": t, "HTTP_X_SIGN": by and b64(self.sign(by, t.encode() + body))}
                         self.assertAnswer(r.post("/p", sent, headers), status, word)
                 r.stop()
-            self.configure(keys % (name, b64(public)))
-            self.assertIn("only its provider can sign", self.operator("sign", "--endpoint", "p", self.conf).stderr)
+            self.write_conf(keys % (name, b64(public)))
+            self.assertIn("only its provider can sign", self.hookonce("sign", "--endpoint", "p", self.conf, code=None).stderr)
             self.assertRegex(self.refused(keys % ("rsa" if name != "rsa" else "ecdsa", b64(public))), "has an \\w+ key, where an \\w+ key is needed")
 
     def test_sendgrid(self):
@@ -293,8 +293,8 @@ class PublicKeys(Shape):
                 b'"smtp-id":"<LRzXl_NHStOGhQ4kofSm_A@ismtpd0039p1iad1.sendgrid.net>","timestamp":1600112492}]\r\n')
         v = {"HTTP_X_TWILIO_EMAIL_EVENT_WEBHOOK_TIMESTAMP": "1600112502", "HTTP_X_TWILIO_EMAIL_EVENT_WEBHOOK_SIGNATURE":
              "MEUCIGHQVtGj+Y3LkG9fLcxf3qfI10QysgDWmMOVmxG0u6ZUAiEAyBiXDWzM+uOe5W0JuG+luQAbPIqHh89M15TluLtEZtM="}
-        self.assertAnswer(self.send(r, "/s", body, v), 400, "signature_stale")
-        self.assertAnswer(self.send(r, "/s", body[:-2], v), 400, "signature_mismatch")
+        self.assertAnswer(r.post("/s", body, v), 400, "signature_stale")
+        self.assertAnswer(r.post("/s", body[:-2], v), 400, "signature_mismatch")
 
     def test_standard_webhooks(self):
         """v1a beside v1. A public key is no secret: it never makes an HMAC's key."""
@@ -319,8 +319,8 @@ class PublicKeys(Shape):
         # a public key that does not say so would be a secret that everybody may know
         self.assertIn("prefix it with whpk_", self.refused(section % ("p", "p", b64(public))))
         plain = self.start(section % ("raw", "raw", b64(public[-32:])))
-        self.assertAnswer(self.send(plain, "/raw", body, {"HTTP_WEBHOOK_ID": "m", "HTTP_WEBHOOK_TIMESTAMP": str(t),
-                                                          "HTTP_WEBHOOK_SIGNATURE": good}), 400, "signature_mismatch")
+        self.assertAnswer(plain.post("/raw", body, {"HTTP_WEBHOOK_ID": "m", "HTTP_WEBHOOK_TIMESTAMP": str(t),
+                                                    "HTTP_WEBHOOK_SIGNATURE": good}), 400, "signature_mismatch")
         self.assertIn("a public key cannot sign", self.refused(
             section % ("p", "p", shared) + "[sink s]\ntype = http\nurl = http://127.0.0.1:1/\nsecret = %s\n" % secret))
 
@@ -354,7 +354,7 @@ class Lists(ListCase):
         self.assertAnswer(self.post(r, []), 200, "ignored")
         self.assertEqual(self.seen(), list(range(42)))
         self.assertEqual(self.db.one("SELECT sum(deliveries) FROM webhook_inbox"), "93")
-        self.assertAnswer(self.send(r, "/c", b"[]", {"HTTP_X_SIGN": mac("x", b"[]").hex()}), 400, "signature_mismatch")
+        self.assertAnswer(r.post("/c", b"[]", {"HTTP_X_SIGN": mac("x", b"[]").hex()}), 400, "signature_mismatch")
         self.assertEqual(len(self.seen()), 42)
 
     @hook.slow
@@ -364,7 +364,7 @@ class Lists(ListCase):
         for n, word in ((0, "bad"), (10, "slow")):
             events = [{"eventId": n + i, "kind": "a", **({word: 1} if i == 1 else {})} for i in range(4)]
             self.assertAnswer(self.post(r, {"data": {"events": events}}), 200, "accepted")
-            self.operator("worker", "--drain")
+            self.drain_queue(code=None)
             self.assertEqual(set(self.seen()) - {11}, {m + i for m in range(0, n + 1, 10) for i in (0, 2, 3)})
 
     def test_exact(self):
@@ -397,7 +397,7 @@ class Bodies(Shape):
         def send(id="a", key="k", age=0, **more):
             t = str(int(hook.time.time()) - age)
             sign = {"timestamp": t, "token": "to" + id, "signature": mac(key, (t + "to" + id).encode()).hex(), **more}
-            return self.send(r, "/m", json.dumps({"signature": sign, "event-data": {"id": id, "event": "opened"}}).encode(), {})
+            return r.post("/m", json.dumps({"signature": sign, "event-data": {"id": id, "event": "opened"}}).encode(), {})
         self.assertAnswer(send(), 200, "ignored")
         self.assertAnswer(send(age=5), 200, "duplicate")
         self.assertAnswer(send(key="x"), 400, "signature_mismatch")
@@ -408,9 +408,9 @@ class Bodies(Shape):
         for wrong in ("", None, 7, ["x"], {}):
             self.assertIn(send(signature=wrong).word, ("signature_missing", "signature_malformed"))
         for body, word in ((b"{}", "signature_missing"), (b"", "not_json"), (b"{", "not_json"), (b"[" * 600, "json_too_deep")):
-            self.assertAnswer(self.send(r, "/m", body, {}), 400, word)
+            self.assertAnswer(r.post("/m", body, {}), 400, word)
         self.assertEqual(self.receipts(), [("a", "opened", "2")])
-        self.assertIn("only its provider can sign", self.operator("sign", "--endpoint", "m", self.conf).stderr)
+        self.assertIn("only its provider can sign", self.hookonce("sign", "--endpoint", "m", self.conf, code=None).stderr)
 
     def test_adyen(self):
         """The vector of Adyen's own libraries: fields in their order, a key in hex, and an amount that is a number."""
@@ -444,7 +444,7 @@ class Bodies(Shape):
                                     ("", 400, "signature_missing"), (None, 400, "signature_missing")):
             event = {"verification_token": token, "message_id": "m1", "type": "Donation", "amount": "3.00"}
             self.assertAnswer(r.post("/f", b"data=" + urllib.parse.quote_plus(json.dumps(event)).encode(), {"CONTENT_TYPE": FORM}), status, word)
-        self.assertAnswer(self.send(r, "/f", b"a=1", {"CONTENT_TYPE": FORM}), 400, "signature_missing")
+        self.assertAnswer(r.post("/f", b"a=1", {"CONTENT_TYPE": FORM}), 400, "signature_missing")
         self.assertEqual(self.db.one("SELECT payload ->> 'amount' FROM webhook_inbox"), "3.00")
 
     def test_words(self):
@@ -513,7 +513,7 @@ class PayPal(Shape):
         self.file("ca.pem", openssl("req", "-x509", "-key", self.at("ca.key"), "-subj", "/CN=Own Root", "-days", "30"))
         self.answer[self.PATH] = self.issue("good", self.NAME)
         self.env.update(SSL_CERT_FILE=self.at("ca.pem"), TMPDIR=self.dir)
-        self.configure(self.section())
+        self.write_conf(self.section())
 
     def at(self, name):
         return os.path.join(self.dir, name)
@@ -555,15 +555,15 @@ class PayPal(Shape):
             "/", "/v1/notifications/certs/", self.PATH + "/../x", self.PATH + "?x", "/v1/notifications/certs/a%2e")]
         for change in changes:
             with self.subTest(change):
-                self.assertEqual(self.send(r, "/p", body, {**good, **change}).status, 400)
-        self.assertEqual(self.send(r, "/p", b"x" + body, good).status, 400)
+                self.assertEqual(r.post("/p", body, {**good, **change}).status, 400)
+        self.assertEqual(r.post("/p", b"x" + body, good).status, 400)
         self.assertEqual(self.asked, [])
-        self.assertAnswer(self.send(r, "/p", body, good), 200, "ignored")
-        self.assertAnswer(self.send(r, "/p", body, good), 200, "duplicate")
-        self.assertAnswer(self.send(r, "/p", body.replace(b"WH-1", b"WH-2"), good), 400, "signature_mismatch")
-        self.assertAnswer(self.send(r, "/p", body, self.headers(body, hook_id="OTHER")), 400, "signature_mismatch")
+        self.assertAnswer(r.post("/p", body, good), 200, "ignored")
+        self.assertAnswer(r.post("/p", body, good), 200, "duplicate")
+        self.assertAnswer(r.post("/p", body.replace(b"WH-1", b"WH-2"), good), 400, "signature_mismatch")
+        self.assertAnswer(r.post("/p", body, self.headers(body, hook_id="OTHER")), 400, "signature_mismatch")
         self.issue("other", self.NAME)
-        self.assertAnswer(self.send(r, "/p", body, self.headers(body, "other")), 400, "signature_mismatch")
+        self.assertAnswer(r.post("/p", body, self.headers(body, "other")), 400, "signature_mismatch")
         for n in (2, 3):
             body = self.event(n)
             self.assertAnswer(hook.cgi(self.env, {**hook.variables(body, path="/p"), **self.headers(body)}, body), 200, "ignored")
@@ -580,13 +580,13 @@ class PayPal(Shape):
         self.answer[base + "/own"] = openssl("req", "-x509", "-key", self.at("named"), "-subj", "/CN=" + self.NAME)
         self.answer[base + "/text"] = b"<html>"
         for name, why in (("named", "name does not match"), ("own", "self"), ("text", "is HTML"), ("none", "no certificate at that URL")):
-            answer = self.send(r, "/p", body, self.headers(body, "named", path=base + "/" + name))
+            answer = r.post("/p", body, self.headers(body, "named", path=base + "/" + name))
             with self.subTest(name):
                 self.assertAnswer(answer, 503, "certificate_unavailable")
                 self.assertIn(why, answer.log)
         self.assertEqual(len(self.asked), 4)
         for n in range(30):
-            answer = self.send(r, "/p", body, self.headers(body, path=base + "/n%d" % n))
+            answer = r.post("/p", body, self.headers(body, path=base + "/n%d" % n))
         self.assertIn("too many", answer.log)
         self.assertLessEqual(len(self.asked), 4 + 12)  # a minute may begin meanwhile
         self.assertEqual(self.receipts(), [])
@@ -606,11 +606,11 @@ class PayPal(Shape):
     def test_given(self):
         """With the certificate in a file nothing is fetched, whatever URL a request names."""
         self.file("given.pem", self.answer[self.PATH])
-        self.configure(self.section("certificate = file:%s\n" % self.at("given.pem")))
+        self.write_conf(self.section("certificate = file:%s\n" % self.at("given.pem")))
         r, body = self.responder(), self.event(1)
         self.issue("other", self.NAME)
-        self.assertAnswer(self.send(r, "/p", body, self.headers(body, "other")), 400, "signature_mismatch")
-        self.assertAnswer(self.send(r, "/p", body, {**self.headers(body), "HTTP_PAYPAL_CERT_URL": "x"}), 200, "ignored")
+        self.assertAnswer(r.post("/p", body, self.headers(body, "other")), 400, "signature_mismatch")
+        self.assertAnswer(r.post("/p", body, {**self.headers(body), "HTTP_PAYPAL_CERT_URL": "x"}), 200, "ignored")
         self.assertEqual(self.asked, [])
         self.file("given.pem", b"no certificate")
         self.assertIn("is not a certificate in PEM, DER or base64", self.refused(self.section("certificate = file:%s\n" % self.at("given.pem"))))

@@ -34,7 +34,7 @@ class Write(Case):
         self.send(payment("e1"))
         self.send(push("g2"), 503)
         self.assertEqual([os.stat(f).st_mode & 0o777 for f in self.files()], [0o600] * 2)
-        self.assertIn("spool = off", self.command("config").stdout.split("[endpoint supabase]")[1])
+        self.assertIn("spool = off", self.hookonce("config").stdout.split("[endpoint supabase]")[1])
         self.db.sql("ALTER TABLE ledger_entries ADD CHECK (false)")
         self.drain(stripe="", github="")
         self.assertEqual(self.db.count("webhook_inbox", "event_id = 'e1' AND processed_at IS NULL"), 1)  # sync replays as auto
@@ -70,7 +70,7 @@ class Write(Case):
             answer = self.send(push("g3", b'{"a": "%s"}' % (b"x" * 800)), 503)
             self.assertEqual((answer.word, answer.headers["retry-after"]), ("database_unavailable", "10"))
             self.assertIn(key, answer.log)
-            self.assertIn(key, self.command("status", "--check", code=2).stdout)
+            self.assertIn(key, self.hookonce("status", "--check", code=2).stdout)
         self.assertEqual(self.files(), before)
         self.configure(keys="spool_max_files = 2")
         self.send(push("g3"), word="processed")
@@ -82,12 +82,12 @@ class Write(Case):
         memory = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, memory)
         self.assertIn("document root", self.send(push("g2", DOCUMENT_ROOT=self.dir + "/"), 503).log)
-        self.assertIn("document root", self.command("status", "--check", code=2).stdout)
+        self.assertIn("document root", self.hookonce("status", "--check", code=2).stdout)
         os.chmod(self.spool, 0o770)
         for spool, why in ((self.dir + "/link/", "symbolic"), (memory, "tmpfs"), (self.dir + "/no/parent", "cannot create"), (self.spool, "chmod 700")):
             self.configure(NOWHERE, spool=spool)
             self.assertIn(why, self.send(push("g2"), 503).log)
-            self.assertRegex(self.command("doctor", code=1).stdout, "FAILED +spool.*" + why)
+            self.assertRegex(self.hookonce("doctor", code=1).stdout, "FAILED +spool.*" + why)
         self.drain()
         self.assertEqual(self.effects(), [])
 
@@ -95,7 +95,7 @@ class Write(Case):
         for more in ({"spool": "relative"}, {"spool": "env:ABSENT"}, {"keys": "spool_min_free = 5x"},
                      {"keys": "spool_max_size = 999999999999G"}, {"github": "spool = /var/spool"}):
             self.configure(**more)
-            self.assertRegex(self.command("config", code=3).stderr, r"conf:\d+: spool")
+            self.assertRegex(self.hookonce("config", code=3).stderr, r"conf:\d+: spool")
 
     def test_a_directory_for_each_site(self):
         self.configure("env:DB", spool="env:SPOOL")
@@ -104,7 +104,7 @@ class Write(Case):
             self.assertAnswer(responder.request(*push(site, DB=NOWHERE, SPOOL=self.spool + site)), 200, "spooled")
         responder.stop()
         self.env.update(DB=self.db.url, SPOOL=self.spool + "b")
-        self.command("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.effects(), ["b"])
 
     def test_outage_marker_skips_the_database(self):
@@ -133,7 +133,7 @@ class Replay(Case):
         self.assertEqual(self.effects(), ["live", *ids])
         self.assertEqual(self.db.count("hookonce_history JOIN webhook_inbox USING (event_id)", "at < received_at"), 5)
         self.configure()
-        self.assertIn("spooled to disk", self.command("show", "g1").stdout)
+        self.assertIn("spooled to disk", self.hookonce("show", "g1").stdout)
 
     @hook.slow
     def test_same_rows_as_direct_delivery(self):
@@ -203,14 +203,14 @@ class Replay(Case):
             self.age(name, seconds)
         self.drain()
         self.assertEqual((self.effects(), self.files(), self.files("tmp")), (["good"], [newer], [self.spool + "/tmp/young"]))
-        self.assertIn("5 in bad/", self.command("status", "--check", code=1).stdout)
+        self.assertIn("5 in bad/", self.hookonce("status", "--check", code=1).stdout)
 
     def test_rejected_file_blocks_nobody(self):
         self.fill("poison", "good")
         self.db.sql("ALTER TABLE webhook_inbox ADD CONSTRAINT picky CHECK (event_id <> 'poison')")
         self.assertIn("picky", self.drain().stderr)
         self.assertEqual(self.effects(), ["good"])
-        self.assertIn("1 cannot be stored", self.command("causes", "--json").stdout)
+        self.assertIn("1 cannot be stored", self.hookonce("causes", "--json").stdout)
         self.db.sql("ALTER TABLE webhook_inbox DROP CONSTRAINT picky")
         self.drain()
         self.assertEqual((self.effects(), self.files("retry")), (["good", "poison"], []))
@@ -227,7 +227,7 @@ class Replay(Case):
     def test_killed_between_commit_and_unlink(self):
         self.fill("g1", "g2")
         self.configure()
-        self.command("worker", "--drain", code=-9, wrap=("strace", "-o", os.devnull, "-P", self.spool + "/new", "-e", "inject=unlinkat:signal=KILL"))
+        self.drain_queue(code=-9, wrap=("strace", "-o", os.devnull, "-P", self.spool + "/new", "-e", "inject=unlinkat:signal=KILL"))
         self.assertEqual((self.effects(), len(self.files())), (["g1"], 2))
         self.drain()
         self.assertEqual((self.effects(), self.files()), (["g1", "g2"], []))
@@ -239,14 +239,14 @@ class Replay(Case):
         self.assertIn("owned by another user", self.drain().stderr)  # the new configuration is root's
         self.assertEqual(self.effects(), [])
         shutil.chown(self.conf, "nobody")
-        self.command("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.effects(), ["g1"])
 
     def test_erase(self):
         self.send(push("g1", b'{"email": "a@example.com"}'))
         self.configure()
-        self.assertIn("1 spooled", self.command("erase", "--dry-run", "a@example.com").stderr)
-        self.command("erase", "--yes", "a@example.com")
+        self.assertIn("1 spooled", self.hookonce("erase", "--dry-run", "a@example.com").stderr)
+        self.hookonce("erase", "--yes", "a@example.com")
         self.assertEqual((self.db.sql("SELECT payload FROM webhook_inbox"), self.files()), ([("{}",)], []))
 
     @hook.slow
@@ -265,11 +265,11 @@ class Replay(Case):
             self.assertAnswer(responder.request(*payment("e%d" % n)), 503, "schema_too_old")
             self.assertAnswer(responder.request(*push("g%d" % n)), 200, "spooled")
         self.assertAnswer(responder.request(healthz, b""), 200, "spooling")
-        self.command("worker", "--drain", code=4)
+        self.drain_queue(code=4)
         hook.wait_for(lambda: "cannot replay" in responder.log and "cannot record response counts" in responder.log, 20)
         self.assertEqual((len(self.files()), self.files("retry"), self.files("bad"), old.count("webhook_inbox")), (3, [], [], 0))
 
-        self.command("migrate")
+        self.hookonce("migrate")
         self.assertAnswer(responder.request(healthz, b""), 200, "healthy")
         self.assertAnswer(responder.request(*payment("e0")), 200, "processed")
         counts = [("processed", "1"), ("schema_too_old", "3"), ("spooled", "3")]
@@ -307,19 +307,19 @@ class Visibility(Case):
         self.fill("g1", "g2")
         os.rename(self.files()[0], "%s/new/%d.0" % (self.spool, (time.time() - 7200) * 1e6))
         size = sum(map(os.path.getsize, self.files()))
-        for text in (self.command("status", code=4).stdout, self.command("status", "--check", code=2).stdout,
-                     self.command("doctor", code=1).stdout, self.page("").body.decode()):
+        for text in (self.hookonce("status", code=4).stdout, self.hookonce("status", "--check", code=2).stdout,
+                     self.hookonce("doctor", code=1).stdout, self.page("").body.decode()):
             self.assertIn("2 spooled (%d bytes, oldest 2h" % size, text)
-        for text in (self.command("status", "--json", code=4).stdout, self.page("status.json").body):
+        for text in (self.hookonce("status", "--json", code=4).stdout, self.page("status.json").body):
             self.assertEqual([(s["files"], s["bytes"]) for s in json.loads(text)["spools"]], [(2, size)])
-        for text in (self.command("status", "--prometheus").stdout, self.page("metrics").body.decode()):
+        for text in (self.hookonce("status", "--prometheus").stdout, self.page("metrics").body.decode()):
             self.assertEqual(re.findall(r"(?m)^hookonce_(?:database_up|spool_files) (\d+)", text), ["0", "2"])
         subprocess.run(["promtool", "check", "metrics"], input=text, text=True, check=True)
 
     @hook.slow
     def test_other_hosts_see_the_depth(self):
         def elsewhere():
-            status = json.loads(self.command("status", "--json", "--database", self.db.url).stdout)
+            status = json.loads(self.hookonce("status", "--json", "--database", self.db.url).stdout)
             return status["responders"], [(s["name"], s["bad"]) for s in status["spools"]]
         self.fill("g1")
         self.drain(stripe="")
@@ -341,7 +341,7 @@ class Visibility(Case):
         self.configure(spool="off", shopify="sends_once = on")
         self.db.sql("INSERT INTO webhook_answers VALUES (now() - interval '50 min', 'shopify', 'p', 503, 'database_unavailable', 3, now(), NULL,"
                     " now() - interval '3 min')")
-        cause, = json.loads(self.command("causes", "--json").stdout)
+        cause, = json.loads(self.hookonce("causes", "--json").stdout)
         self.assertIn("lost", cause["error"])
         self.assertIn(cause["since_seconds"], range(180, 180 + hook.PATIENCE))
 

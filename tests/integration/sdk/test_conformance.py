@@ -545,7 +545,7 @@ class WithFewPrivileges(Adapter):
 class OncePerLanguage(Crashes, Adapter):
     def test_a_replay_is_applied_again(self):
         self.set_up_hookonce()
-        self.configure("%sforward = %s\n%s[sink billing]\ntimeout = 5m\n" % (STRIPE, self.shop.url, guides.blocks("exactly-once", "Roll out safely")[-1]))
+        self.write_conf("%sforward = %s\n%s[sink billing]\ntimeout = 5m\n" % (STRIPE, self.shop.url, guides.blocks("exactly-once", "Roll out safely")[-1]))
         self.deliver(BODY)
         self.dispatch()
         self.assertStored(1, 1)

@@ -145,7 +145,7 @@ class CopiedFromRelease(Forward):
         for stack in self.released_stacks():
             store.reset()
             with self.subTest(stack.__name__), contextlib.closing(stack(store)) as shop:
-                self.configure("%sforward = %s\n%s" % (STRIPE, shop.url, ONCE))
+                self.write_conf("%sforward = %s\n%s" % (STRIPE, shop.url, ONCE))
                 self.deliver(checkout(stack.__name__))
                 self.dispatch()
                 self.assertEqual(self.forwards("published_at IS NOT NULL")[-1:], ["evt_" + stack.__name__])

@@ -88,7 +88,7 @@ class Guides(Forward):
         self.addCleanup(store.close)
         shop = stack(store)
         self.addCleanup(shop.close)
-        self.configure("%sforward = %s\n%s" % (STRIPE, shop.url, ONCE))
+        self.write_conf("%sforward = %s\n%s" % (STRIPE, shop.url, ONCE))
         self.deliver(checkout("cs"))
         self.dispatch()
         self.assertEqual((self.forwards("published_at IS NOT NULL"), orders(store)), (["evt_cs"], ["cs"]))

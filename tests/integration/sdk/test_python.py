@@ -126,7 +126,7 @@ class Guides(Forward):
         store = server(SQLite)
         store.reset()
         with contextlib.closing(example(store)) as shop:
-            self.configure("%sforward = %s\n%s" % (STRIPE, shop.url, ONCE))
+            self.write_conf("%sforward = %s\n%s" % (STRIPE, shop.url, ONCE))
             self.deliver(checkout("cs"))
             self.dispatch()
             self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_cs"])

@@ -402,7 +402,7 @@ class Guide(Requests, Forward):
     database, stack = staticmethod(lambda: server(SQLite)), NewProject
 
     def test_a_forward_is_applied(self):
-        self.configure("%sforward = %s\n%s" % (STRIPE, self.shop.url, ONCE))
+        self.write_conf("%sforward = %s\n%s" % (STRIPE, self.shop.url, ONCE))
         self.deliver(BODY)
         self.dispatch()
         self.assertEqual((self.forwards("published_at IS NOT NULL"), orders(self.store)), (["evt_cs"], ["cs"]))

@@ -485,7 +485,7 @@ class Installation(SharedSite, Forward):
         self.secret = guides.blocks("wordpress", "Install the plugin")[-1].replace("whsec_...", SECRET)
         self.hooks(guides.blocks("wordpress", "Protect your own route")[0])
         self.store.sql("CREATE TABLE wp_shop_orders (session_id TEXT, amount INT)")
-        self.configure("%sforward = %s?rest_route=/shop/v1/stripe\n%s" % (STRIPE, self.shop.url, ONCE))
+        self.write_conf("%sforward = %s?rest_route=/shop/v1/stripe\n%s" % (STRIPE, self.shop.url, ONCE))
         self.deliver(BODY)
         self.dispatch()
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_cs"])

@@ -1,6 +1,5 @@
 """One responder pool for many sites: configurations stay cached, and only connections are limited."""
 import os
-import subprocess
 import unittest
 
 import hook
@@ -180,7 +179,7 @@ class Directory(pool_case.Case):
         self.assertAnswer(response, 500, "schema_missing")
         self.assertIn(' site="new" ', response.log)
         for command, fails in (("status", True), ("worker --drain", True), ("purge", True), ("migrate", False), ("worker --drain", False)):
-            run = subprocess.run([hook.OPERATOR, *command.split(), "--config", self.dir], env=self.env, capture_output=True, text=True)
+            run = self.hookonce(*command.split(), "--config", self.dir, code=None)
             self.assertEqual(run.returncode != 0, fails, run)
         self.assertAnswer(self.pay(self.pool, conf, "1"), 200, "processed")
         self.assertEqual(self.db.counts("public.webhook_inbox", "new.webhook_inbox"), [0, 1])
@@ -189,7 +188,7 @@ class Directory(pool_case.Case):
         spool, own = "spool = %s/spool" % self.dir, self.database()
         self.assertAnswer(self.pay(self.pool, self.site("down", "host=" + hook.NOWHERE, spool, "spool = on")), 200, "spooled")
         self.pool.stop()
-        subprocess.run([hook.OPERATOR, "worker", "--drain", "--config", self.site("other", self.db.url, spool)], env=self.env, check=True)
+        self.drain_queue("--config", self.site("other", self.db.url, spool))
         self.site("down", own.url, spool, "spool = on")
-        subprocess.run([hook.OPERATOR, "worker", "--drain", "--config", self.dir], env=self.env, check=True)
+        self.drain_queue("--config", self.dir)
         self.assertEqual((self.db.count("webhook_inbox"), own.count("ledger_entries")), (0, 1))

@@ -38,7 +38,7 @@ class Tenants(Forward):
         for tenant in "ab":
             self.put(tenant)
         self.section = SECTION.replace("DIR", self.files)
-        self.configure(self.section)
+        self.write_conf(self.section)
 
     def put(self, name, content=None, mode=0o600):
         content = secret(name) + "\n" if content is None else content
@@ -62,12 +62,10 @@ class Tenants(Forward):
         return self.db.sql("SELECT endpoint, event_id FROM webhook_inbox ORDER BY 1, 2")
 
     def findings(self):
-        return {(f["code"], f["subject"]): f["error"] for f in json.loads(self.operator("status", "--json", env=self.env).stdout)["findings"]}
+        return {(f["code"], f["subject"]): f["error"] for f in json.loads(self.hookonce("status", "--json", code=None).stdout)["findings"]}
 
     def fails(self, code, *args):
-        run = self.operator(*args, env=self.env)
-        self.assertEqual(run.returncode, code, run)
-        return run.stderr
+        return self.hookonce(*args, code=code).stderr
 
 
 class Files(Tenants):
@@ -136,7 +134,7 @@ class Files(Tenants):
         self.assertAnswer(r.request(*request("a", event("evt_1"))), 200)
         self.assertIn("tenants/dangling", self.findings()["secret_file", "shops"])
         self.assertRegex(self.fails(0, "config"), r"(?s)tenant binary: .*one of 11 unusable.*shop\.example\.com")
-        self.assertRegex(self.operator("doctor").stdout, r"FAILED +shops +tenant binary")
+        self.assertRegex(self.hookonce("doctor", code=None).stdout, r"FAILED +shops +tenant binary")
 
     def test_a_missing_directory_is_no_404(self):
         shutil.rmtree(self.files)
@@ -144,7 +142,7 @@ class Files(Tenants):
         self.assertIn("tenant directory", self.findings()["secret_file", "shops"])
 
     def test_other_endpoints_and_healthz_keep_their_paths(self):
-        self.configure("healthz = on\n" + self.section + OWN + OWN.replace("own", "short").replace("/webhooks/stripe", "/short"))
+        self.write_conf("healthz = on\n" + self.section + OWN + OWN.replace("own", "short").replace("/webhooks/stripe", "/short"))
         self.put("stripe")
         self.assertAnswer(self.post("stripe", event("evt_1")), 400)
         self.assertAnswer(self.post("stripe", event("evt_1"), hook.SECRET), 200)
@@ -167,20 +165,20 @@ class Isolation(Tenants):
         self.bind()
         for mode in "sync", "auto", "async":
             with self.subTest(mode):
-                self.configure(self.section + "mode = %s\n" % mode)
+                self.write_conf(self.section + "mode = %s\n" % mode)
                 self.db.empty("tenant_payments", "outbox", "webhook_inbox")
                 self.take("a", hook.paid("evt_1", amount_paid=1))
                 self.take("b", hook.paid("evt_1", amount_paid=2))
                 self.take("b", hook.paid("evt_1", amount_paid=2), "duplicate")
-                self.cli("worker", "--drain")
+                self.drain_queue()
                 self.assertEqual(self.payments(), [("a", "in_1", "1"), ("b", "in_1", "2")])
                 self.assertEqual(self.db.counts("outbox", "webhook_variants", "webhook_reviews"), [2, 0, 0])
 
     def test_the_ledger_is_out_of_reach_also_for_workers_and_replays(self):
-        self.configure(self.section + OWN)
+        self.write_conf(self.section + OWN)
         self.take("a", hook.event("evt_1", "invoice.voided", {"id": "in_1"}), "ignored")
         self.cli("retry", "--ignored", "--endpoint", "shops", "--yes")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertAnswer(self.post("stripe", hook.paid("evt_1"), hook.SECRET), 200, "processed")
         self.assertEqual(self.db.sql("SELECT status, amount FROM invoices, ledger_entries"), [("paid", "1200")])
 
@@ -210,7 +208,7 @@ class Isolation(Tenants):
         self.assertEqual(db.sql("SELECT handler FROM webhook_handlers ORDER BY event_type"), [('"public"."f"(jsonb)',), ('"public"."g"(jsonb,jsonb)',)])
 
     def test_batches_keep_each_event_with_its_tenant(self):
-        self.configure(self.section + "forward = app\n" + self.sink("app"))
+        self.write_conf(self.section + "forward = app\n" + self.sink("app"))
         r = self.responder()
         sent = [("ab"[n % 2], "evt_%d" % (n // 2 if n < 30 else n)) for n in range(60)]
         for word in "accepted", "duplicate":
@@ -222,7 +220,7 @@ class Isolation(Tenants):
 
     def test_a_variant_is_applied_for_its_tenant(self):
         self.bind()
-        self.configure(self.section + "forward = app\n" + self.sink("app"))
+        self.write_conf(self.section + "forward = app\n" + self.sink("app"))
         self.take("a", hook.paid("evt_1"))
         self.take("a", hook.paid("evt_1", "in_2"), "duplicate")
         self.cli("variants", "apply", self.db.one("SELECT id FROM webhook_variants"), "--yes")
@@ -230,7 +228,7 @@ class Isolation(Tenants):
         self.assertEqual(self.db.count("outbox", "sink = 'app' AND source_endpoint = 'shops/a'"), 2)
 
     def test_a_tenant_cannot_use_up_a_single_use_signature(self):
-        self.configure(self.section.replace("stripe", "mailgun"))
+        self.write_conf(self.section.replace("stripe", "mailgun"))
         now = str(int(time.time()))
         statuses = []
         for tenant, id in ("a", "1"), ("b", "2"), ("b", "3"):
@@ -246,14 +244,14 @@ class Isolation(Tenants):
         for tenant in "ab":
             self.take(tenant, hook.paid("evt_1"), "spooled")
         os.remove(os.path.join(self.files, "b"))
-        self.configure(rest)
-        self.cli("worker", "--drain")
+        self.write_conf(rest)
+        self.drain_queue()
         self.assertEqual([row[0] for row in self.payments()], ["a", "b"])
 
 
 class Forwards(Tenants):
     def forward(self, *keys):
-        self.configure(self.section + "forward = app\n" + self.sink("app", *keys).replace("/app", "/app/{tenant}"))
+        self.write_conf(self.section + "forward = app\n" + self.sink("app", *keys).replace("/app", "/app/{tenant}"))
 
     def sent(self):
         return sorted((r.headers["Hookonce-Tenant"], r.headers["Hookonce-Event-Id"]) for r in self.dispatch())
@@ -273,11 +271,11 @@ class Forwards(Tenants):
             self.assertEqual(signature, hook.sign(r.body, secret(r.path[-1]), signature[2:].partition(",")[0]))
 
     def test_a_command_learns_the_tenant_and_a_removed_one_blocks_nobody(self):
-        self.configure(self.section + "forward = app\n[sink app]\ntype = exec\norder = all\ncommand = echo $HOOKONCE_TENANT >> %s/out\n" % self.dir)
+        self.write_conf(self.section + "forward = app\n[sink app]\ntype = exec\norder = all\ncommand = echo $HOOKONCE_TENANT >> %s/out\n" % self.dir)
         for tenant in "ab":
             self.take(tenant, event("evt_1"))
         os.remove(os.path.join(self.files, "a"))
-        self.operator("dispatch", "--drain")
+        self.hookonce("dispatch", "--drain", code=None)
         with open(self.dir + "/out") as f:
             self.assertEqual(f.read(), "b\n")
         self.assertIn("tenant was removed", self.db.one("SELECT last_error FROM hookonce_forwards WHERE endpoint = 'shops/a'"))
@@ -330,26 +328,26 @@ class Providers(Tenants):
         return hook.cgi(self.env, {**hook.variables(body, path=path), **variables}, body)
 
     def test_a_signed_url(self):
-        self.configure(self.section.replace("stripe", "twilio") + "url = https://hooks.example/webhooks/{tenant}\n")
+        self.write_conf(self.section.replace("stripe", "twilio") + "url = https://hooks.example/webhooks/{tenant}\n")
         for signed_for, status in ("a", 200), ("b", 400):
             signature = b64(mac(secret("a"), b"https://hooks.example/webhooks/%sMessageSidSM1" % signed_for.encode(), "sha1"))
             self.assertAnswer(self.raw("/webhooks/a", b"MessageSid=SM1", CONTENT_TYPE=FORM, HTTP_X_TWILIO_SIGNATURE=signature), status)
 
     def test_a_list(self):
-        self.configure(self.section.replace("stripe", "gocardless"))
+        self.write_conf(self.section.replace("stripe", "gocardless"))
         body = json.dumps({"events": [{"id": id, "resource_type": "payments", "action": "paid"} for id in "12"]}).encode()
         for tenant in "ab":
             self.assertAnswer(self.raw("/webhooks/" + tenant, body, HTTP_WEBHOOK_SIGNATURE=mac(secret(tenant), body).hex()), 200)
         self.assertEqual([row[0] for row in self.stored()], ["shops/a"] * 2 + ["shops/b"] * 2)
 
     def test_a_secret_in_the_path(self):
-        self.configure(self.section.replace("stripe", "hmac").replace("hooks/{tenant}", "hooks/{tenant}/{secret}") + "id = body:id\ntype = body:type\n")
+        self.write_conf(self.section.replace("stripe", "hmac").replace("hooks/{tenant}", "hooks/{tenant}/{secret}") + "id = body:id\ntype = body:type\n")
         self.assertAnswer(self.raw("/webhooks/a/" + secret("a"), event("evt_1")), 200)
         self.assertEqual(self.raw("/webhooks/b/" + secret("a"), event("evt_1")).status // 100, 4)
         self.assertEqual(self.stored(), [("shops/a", "evt_1")])
 
     def test_a_challenge_with_the_tenants_token(self):
-        self.configure(self.section.replace("stripe", "whatsapp") + "verify_token = file:%s/{tenant}.token\n" % self.files)
+        self.write_conf(self.section.replace("stripe", "whatsapp") + "verify_token = file:%s/{tenant}.token\n" % self.files)
         self.put("a.token", "word\n")
         answers = [self.raw("/webhooks/" + tenant, b"", REQUEST_METHOD="GET", QUERY_STRING="hub.mode=subscribe&hub.challenge=47&hub.verify_token=" + token)
                    for tenant, token in (("a", "word"), ("a", "other"), ("b", "word"))]
@@ -358,7 +356,7 @@ class Providers(Tenants):
     def test_an_api_key_for_each_tenant(self):
         api = mollie.Api()
         self.addCleanup(api.close)
-        self.configure(self.section.replace("stripe", "mollie-classic") + "api_key = file:%s/{tenant}.key\napi = %s\n" % (self.files, api.url))
+        self.write_conf(self.section.replace("stripe", "mollie-classic") + "api_key = file:%s/{tenant}.key\napi = %s\n" % (self.files, api.url))
         self.put("a.key", mollie.KEY + "\n")
         api.objects["tr_1"] = {"resource": "payment", "status": "paid"}
         for tenant, status in ("a", 200), ("b", 500):
@@ -371,7 +369,7 @@ class Providers(Tenants):
         def sdk(call, **arguments):
             script = "const a = JSON.parse(process.argv[1]), w = require('stripe').webhooks; console.log(%s)" % call
             return subprocess.run(["node", "-e", script, json.dumps(arguments)], cwd=npm.install("stripe@23.4.0"), capture_output=True, text=True)
-        self.configure(self.section + "forward = %s\n" % self.app.url)
+        self.write_conf(self.section + "forward = %s\n" % self.app.url)
         body = event("evt_1", object="event", name="Zoë")
         header = sdk("w.generateTestHeaderString(a)", payload=body.decode(), secret=secret("a")).stdout.strip()
         self.assertEqual([self.raw("/webhooks/" + tenant, body, HTTP_STRIPE_SIGNATURE=header).status for tenant in "ab"], [200, 400])
@@ -403,21 +401,21 @@ class Commands(Tenants):
         self.bind()
         self.assertIn("tenant_payments", self.cli("preview", "evt_1", "--endpoint", "shops/b"))
         self.cli("retry", "--ignored", "--endpoint", "shops/b", "--yes")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual([row[0] for row in self.payments()], ["b"])
 
     def test_erase_selects_a_sections_tenants(self):
         spool = "spool = %s/spool\n%smode = auto\n" % (self.dir, self.section)
-        self.configure(spool)
+        self.write_conf(spool)
         for tenant in "ab":
             self.take(tenant, hook.paid("evt_1", customer="cus_gone"))
         self.write_conf(spool, database="host=" + hook.NOWHERE)
         self.take("b", hook.paid("evt_2", customer="cus_gone"), "spooled")
-        self.configure(spool)
+        self.write_conf(spool)
         name, = os.listdir(self.dir + "/spool/new")
         os.rename(self.dir + "/spool/new/" + name, self.dir + "/spool/bad/" + name)  # otherwise erase replays it first
         for name, receipts, files in ("shop", 2, 1), ("shops/a", 1, 1), ("shops", 0, 0):
-            self.operator("erase", "cus_gone", "--endpoint", name, "--unprocessed", "--yes")
+            self.hookonce("erase", "cus_gone", "--endpoint", name, "--unprocessed", "--yes", code=None)
             self.assertEqual((self.db.count("webhook_inbox", "payload::text ~ 'cus_gone'"), len(os.listdir(self.dir + "/spool/bad"))), (receipts, files), name)
 
     @hook.slow
@@ -434,7 +432,7 @@ class Commands(Tenants):
         data = {"/v1/events": [listed], "/v2/core/event_destinations": hooks}
         api = Receiver(lambda call: (200, {}, json.dumps({"data": data.get(call.path.partition("?")[0], []), "has_more": False}).encode()))
         self.addCleanup(api.close)
-        self.configure(self.section + "api_key = file:%s/{tenant}.key\napi = %s\n" % (self.files, api.url))
+        self.write_conf(self.section + "api_key = file:%s/{tenant}.key\napi = %s\n" % (self.files, api.url))
         self.put("a.key", "rk_of_a")
         self.bind()
         self.take("b", hook.paid("evt_1", amount_paid=1))
@@ -457,7 +455,7 @@ class Commands(Tenants):
     @hook.slow
     def test_a_failed_delivery_is_resolved_only_by_its_own_tenant(self):
         self.bind()
-        self.configure(self.section + "mode = sync\n")
+        self.write_conf(self.section + "mode = sync\n")
         r = self.responder()
         self.assertAnswer(r.request(*request("a", hook.paid("evt_1", amount_paid="x"))), 500)
         self.assertAnswer(r.request(*request("b", hook.paid("evt_1"))), 200)
@@ -477,7 +475,7 @@ class Commands(Tenants):
             answer = hook.cgi(self.env, hook.variables(method="GET", path=path, QUERY_STRING=query, REMOTE_USER="anna", HTTPS="on"), program=PROGRAM)
             self.assertEqual(answer.status, 200, answer)
             return answer.body.decode()
-        for report in self.cli("status"), self.cli("status", "--json"), self.cli("status", "--prometheus"), self.operator("doctor").stdout, page("/"):
+        for report in self.cli("status"), self.cli("status", "--json"), self.cli("status", "--prometheus"), self.hookonce("doctor", code=None).stdout, page("/"):
             self.assertIn("shops", report)
             self.assertLess(report.count("shops/t"), 100)
         self.assertIn("evt_7", page("/endpoint", "name=shops/t7"))

@@ -177,8 +177,7 @@ class Versions(hook.Case):
         self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (999, 'later'); ALTER TABLE webhook_inbox ADD later text")
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
         for line in "worker --drain", "list", "status", "migrate":
-            run = subprocess.run([hook.OPERATOR, *line.split()], env=self.env, capture_output=True, text=True)
-            self.assertEqual(run.returncode, 0, run)
+            self.hookonce(*line.split())
 
     @hook.slow
     def test_behind_pgbouncer(self):

@@ -48,7 +48,7 @@ class Keys(Forward):
         for before, after, body, kind in STORED_AS_TEXT:
             with self.subTest(before, kind=kind):
                 self.db.empty("webhook_inbox", "webhook_reviews", "webhook_variants")
-                self.configure(ACME + before)
+                self.write_conf(ACME + before)
                 self.assertNotEqual(self.post(self.old, body, kind), "duplicate")
                 (key, stored_type, _), = self.receipts()
                 reviews = self.db.count("webhook_reviews")
@@ -56,8 +56,8 @@ class Keys(Forward):
                 text = "spool = %s/spool\n%s%s" % (self.dir, ACME, after or before)
                 pathlib.Path(self.conf).write_text("database = host=%s dbname=none\n%s" % (hook.NOWHERE, text))
                 self.assertEqual(self.post(releases.NEW, body, kind), "spooled")
-                self.configure(text)
-                self.cli("worker", "--drain")
+                self.write_conf(text)
+                self.drain_queue()
                 self.assertEqual(self.post(releases.NEW, body, kind), "duplicate")
                 self.assertEqual(self.receipts(), [(key, stored_type, "3")])
                 self.assertEqual(self.db.counts("webhook_variants", "webhook_reviews"), [0, reviews])
@@ -67,18 +67,18 @@ class Keys(Forward):
                 self.assertNotEqual(self.post(releases.NEW, body.replace(b"e1", b"e2"), kind, "h2"), "duplicate")
 
     def test_another_body_under_the_same_header_is_not_dropped(self):
-        self.configure(ACME + "id = body:id\nid = header:X-Id\ntype = is:alert\n")
+        self.write_conf(ACME + "id = body:id\nid = header:X-Id\ntype = is:alert\n")
         self.post(self.old, PAID)
         self.assertEqual(self.post(releases.NEW, PAID.replace(b"e1", b"e2")), "ignored")
 
     def test_a_recurring_text_counts_again_after_its_window(self):
-        self.configure(ACME + "id = content\ntype = is:alert\nrecurring = *\n")
+        self.write_conf(ACME + "id = content\ntype = is:alert\nrecurring = *\n")
         for programs, words in (self.old, ["ignored", "duplicate"]), (self.old, ["ignored", "duplicate"]), (releases.NEW, ["ignored", "duplicate"]):
             self.assertEqual([self.post(programs, PAID), self.post(releases.NEW, PAID)], words)
             simulated_time.advance(3600, self.db, self.dir)
 
     def test_ghost(self):
-        self.configure("[endpoint g]\npath = /g\nprovider = ghost\nsecret = k\n")
+        self.write_conf("[endpoint g]\npath = /g\nprovider = ghost\nsecret = k\n")
         body, now = json.dumps({"event": "member.edited"}).encode(), int(time.time() * 1000)
 
         def post(programs, ms):
@@ -90,7 +90,7 @@ class Keys(Forward):
 
     def test_an_id_that_is_added_after_the_upgrade(self):
         body = event("evt_1", order="a")
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.assertAnswer(hook.cgi(self.env, hook.signed(body), body, program=self.old.responder), 200, "ignored")
-        self.configure(STRIPE + "id = body:order\n")
+        self.write_conf(STRIPE + "id = body:order\n")
         self.deliver(body, "duplicate")

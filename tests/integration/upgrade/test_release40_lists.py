@@ -1,7 +1,6 @@
 """The current programs forward the lists that release 1.2.0 has stored or spooled, and agree on the keys."""
 import json
 import pathlib
-import subprocess
 
 import hook
 import releases
@@ -21,13 +20,13 @@ class Lists(Graph):
         elements, envelope = [notification(n, TWO) for n in range(2)], {"validationTokens": tokens(1)}
         body = {"value": elements, **envelope}
         text = "spool = %s/spool\n%s" % (self.dir, self.section())
-        self.configure(text)
+        self.write_conf(text)
         if outcome == "spooled":
             pathlib.Path(self.conf).write_text("database = host=%s dbname=none\n%s" % (hook.NOWHERE, text))
         self.assertAnswer(hook.cgi(self.env, *self.request(body), program=self.old.responder), 200, outcome)
-        self.configure(text)
+        self.write_conf(text)
         for command in ("migrate",), ("worker", "--drain"), ("dispatch", "--drain"):
-            subprocess.run([hook.OPERATOR, *command], env=self.env, capture_output=True, check=True)
+            self.hookonce(*command)
         self.assertAnswer(hook.cgi(self.env, *self.request(body)), 200, "duplicate")
         self.assertCountEqual([json.loads(request.body) for request in self.app.requests],
                               [{"value": [element], **envelope} for element in elements])

@@ -66,7 +66,7 @@ class CutBodies(Notes):
     provider = "provider = gitlab"
 
     def endpoint(self, *keys):
-        self.configure("\n".join(["[endpoint git]", "path = /git", self.provider, "secret = " + TOKEN, *keys, ""]))
+        self.write_conf("\n".join(["[endpoint git]", "path = /git", self.provider, "secret = " + TOKEN, *keys, ""]))
 
     def push(self, name, content_type, body, word="accepted", program=None):
         """1.2.0 cannot tell a fragment from a body of that length."""
@@ -162,7 +162,7 @@ class Superseded(Notes):
             self.assertAnswer(hook.cgi(self.env, hook.signed(body), body, program=program or self.old.responder), 200, "accepted")
 
     def test_only_the_newest_state_is_sent_and_once(self):
-        self.configure(STRIPE + "forward = %s\norder = body:data.object.id\nlatest = on\n" % self.app.url)
+        self.write_conf(STRIPE + "forward = %s\norder = body:data.object.id\nlatest = on\n" % self.app.url)
         self.app.answer = lambda request: 500
         self.arrive("tried", "2")
         self.run_old("dispatch", "--drain")
@@ -199,8 +199,8 @@ class Superseded(Notes):
         self.assertEqual(self.sent(), [])
 
     def test_time_in_a_header(self):
-        self.configure("[endpoint shop]\npath = /shop\nprovider = shopify\nsecret = %s\nforward = %s\norder = body:id\nlatest = on\n"
-                       % (TOKEN, self.app.url))
+        self.write_conf("[endpoint shop]\npath = /shop\nprovider = shopify\nsecret = %s\nforward = %s\norder = body:id\nlatest = on\n"
+                        % (TOKEN, self.app.url))
         for order, second in (1, 2), (1, 1), (2, 1), (2, 2):
             body = json.dumps({"id": order, "state": second}).encode()
             at = datetime.datetime.fromtimestamp(NOW - 1000 + second, datetime.timezone.utc).isoformat()

@@ -160,7 +160,7 @@ class AppStoreExample(app_stores.Case):
             self.assertAnswer(self.notify(event), 200, "processed")
         self.install()
         self.db.sql("UPDATE webhook_inbox SET processed_at = NULL, outcome = NULL")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.db.count("webhook_inbox", "outcome = 'processed'"), 8)
         self.assertEqual(self.states(), [APPLE["refund"][1], PLAY["on hold"][1]])
 
@@ -174,7 +174,7 @@ class AppStoreExample(app_stores.Case):
                           200, "processed")
         self.assertAnswer(self.notify(notification("forged", data=subject(signedTransactionInfo=chains.token(transaction(), key="another")))),
                           200, "parked")
-        self.assertIn("parked: a token inside the event is not valid", self.operator("preview", "forged").stdout)
+        self.assertIn("parked: a token inside the event is not valid", self.hookonce("preview", "forged", code=None).stdout)
         self.assertEqual(self.states(), ["revoked f -3 f monthly", "active t 25 t monthly"])
 
     @hook.slow
@@ -183,7 +183,7 @@ class AppStoreExample(app_stores.Case):
             kinds = [kind for kind in presets.run("trigger", provider)[1].split() if re.search("SUB|RENEW|EXP|^RE[FV]", kind)]
             self.assertGreater(len(kinds), 6)
             for kind in kinds:
-                run = self.operator("handlers", "test", "--endpoint", provider, kind, "-", input=presets.run("trigger", "--print", provider, kind)[1])
+                run = self.hookonce("handlers", "test", "--endpoint", provider, kind, "-", code=None, input=presets.run("trigger", "--print", provider, kind)[1])
                 self.assertEqual((run.returncode, table in run.stdout), (0, True), run)
-            refusal = self.operator("trigger", provider, kinds[0], "--url", self.app.url)
+            refusal = self.hookonce("trigger", provider, kinds[0], "--url", self.app.url, code=None)
             self.assertIn("hookonce trigger --print %s TYPE | hookonce handlers test --endpoint %s TYPE -" % (provider, provider), refusal.stderr)

@@ -1,5 +1,4 @@
 """Workers and dispatchers are counted per site, by their heartbeats."""
-import subprocess
 
 import hook
 import pooler
@@ -12,7 +11,7 @@ class Heartbeats(WorkerCase):
 
     def test_two_schemas(self):
         self.configure("async", top="schema = other")
-        subprocess.run([hook.OPERATOR, "migrate", "--second"], env=self.env, check=True, capture_output=True)
+        self.hookonce("migrate", "--second")
         self.worker(wait=False)
         hook.wait_for(lambda: self.db.count("other.webhook_workers"), 60)
         self.assertEqual((self.status("other"), self.status()), (("1", "t"), ("0", "f")))

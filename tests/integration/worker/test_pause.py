@@ -41,7 +41,7 @@ class Quick(Case):
             self.order("a", mode)
             self.order("b", mode, "duplicate")
             self.deliver(hook.paid(mode, mode), path="/" + mode)
-            self.cli("worker", "--drain")
+            self.drain_queue()
             self.assertEqual(self.db.counts("effects", "ledger_entries", "outbox"), [0, 0, 0])
             self.assertEqual(self.db.count("hookonce_receipts", "state = 'paused' AND attempts = 0"), 3)
             self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL AND outcome IS NOT NULL"), 0)
@@ -76,7 +76,7 @@ class Quick(Case):
             self.deliver(body)
         skip = ("skip", "--note", "x", "--yes", "--database", self.operator_url())
         for failures in ("--endpoint", "billing"), ("--state", "failing"):
-            self.operator(*skip, *failures)
+            self.hookonce(*skip, *failures, code=None)
         self.assertEqual(set(self.states().values()), {("paused", 0)})
         self.cli(*skip, "by_id")
         self.cli(*skip, "--state", "paused", "--type", "unbound")
@@ -85,7 +85,7 @@ class Quick(Case):
         self.assertEqual((self.sent(), self.effects()), (["kept"], ["kept"]))
         self.cli("retry", "--ignored", "by_id", "--yes")
         self.assertEqual(self.sent(), ["by_id"])
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.effects(), ["kept", "by_id"])
 
 
@@ -146,11 +146,11 @@ class Routes(Case):
         self.order("dead", word="parked", run="RAISE 'no' USING ERRCODE = 'HK001'")
         self.cli("pause", "sync")
         self.assertEqual(self.states()["dead"], ("resting", 0))
-        self.assertIn("sync is paused", self.operator("replay", "done", "dead", "--yes").stderr)
+        self.assertIn("sync is paused", self.hookonce("replay", "done", "dead", "--yes", code=None).stderr)
         self.assertIn("paused", self.cli("variants", "apply", "1", "--force", "--yes"))
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual((list(self.states().values()), self.effects()), ([("paused", 0)] * 3, ["done"]))
-        self.assertIn("sync is paused", self.operator("retry", "dead").stderr)
+        self.assertIn("sync is paused", self.hookonce("retry", "dead", code=None).stderr)
         self.assertIn("when the endpoint is resumed", self.cli("show", "dead"))
         self.db.sql("UPDATE webhook_inbox SET received_at = '2020-01-01', last_delivery_at = '2020-01-01'")
         self.cli("purge", "--dead", "30d")
@@ -161,14 +161,14 @@ class Routes(Case):
         missed = hook.event("missed", "order.paid", {"id": "o_1"}, created=int(time.time()) - 600)
         api = Receiver(lambda r: (200, {}, b'{"has_more": false, "data": [%s]}' % (missed * r.path.startswith("/v1/events"))))
         self.addCleanup(api.close)
-        self.configure(STRIPE + "api = %s\napi_key = rk_live_x\n" % api.url)
+        self.write_conf(STRIPE + "api = %s\napi_key = rk_live_x\n" % api.url)
         self.cli("pause", "billing")
         self.cli("reconcile", "billing", "--since", "1h", "--type", "order.paid")
         self.assertEqual((self.states(), self.effects()), ({"missed": ("paused", 0)}, []))
 
     def test_moved_to_another_schema(self):
         self.db.sql("ALTER SCHEMA public RENAME TO hooks")
-        self.configure("schema = hooks\n" + STRIPE)
+        self.write_conf("schema = hooks\n" + STRIPE)
         self.cli("pause", "billing")
         self.deliver(hook.paid("a"))
         self.assertIn("ledger_entries", self.cli("preview", "a", "--timeout", "1m"))
@@ -186,7 +186,7 @@ class Routes(Case):
         """Nothing has moved the queued receipt, so its claim must."""
         self.order("a", "async")
         self.db.sql("INSERT INTO hookonce_pauses (endpoint, paused_by) VALUES ('async', 'kim')")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.states(), {"a": ("paused", 0)})
         self.db.empty("hookonce_pauses")
         self.assertIn("1 applied", self.cli("resume", "async"))
@@ -208,15 +208,15 @@ class Routes(Case):
 
     def test_input(self):
         for args, code in (("pause",), 2), (("resume", "a", "b"), 2), (("pause", "snyc"), 1), (("resume", "snyc"), 1):
-            run = self.operator(*args)
+            run = self.hookonce(*args, code=None)
             self.assertEqual((run.returncode, run.stdout, run.stderr.count("\n")), (code, "", 1), run)
-        self.assertIn("not valid UTF-8", self.operator("pause", "sync", "--note", "caf\udce9").stderr)
+        self.assertIn("not valid UTF-8", self.hookonce("pause", "sync", "--note", "caf\udce9", code=None).stderr)
         self.assertIn("is not paused", self.cli("resume", "sync"))
         self.cli("pause", "sync")
         self.assertIn("already paused", self.cli("pause", "sync"))
         self.assertEqual(self.db.count("hookonce_actions", "command ~ '^(pause|resume) '"), 1)
         self.db.sql("DELETE FROM hookonce_versions WHERE version > 20")
-        self.assertIn("hookonce migrate", self.operator("pause", "sync").stderr)
+        self.assertIn("hookonce migrate", self.hookonce("pause", "sync", code=None).stderr)
 
 
 @hook.slow
@@ -224,10 +224,10 @@ class Spool(spool_case.Case):
     def test_replay(self):
         self.fill("b", "a")
         self.configure()
-        self.command("pause", "github")
+        self.hookonce("pause", "github")
         self.drain()
         self.assertEqual((self.files(), self.effects()), ([], []))
-        self.command("resume", "github")
+        self.hookonce("resume", "github")
         self.assertEqual(self.effects(), ["b", "a"])
 
 
@@ -239,7 +239,7 @@ class Races(Case):
         self.deliver(hook.paid("built-in"), path="/async")
         worker = self.background(*PATIENT_WORKER)
         self.await_gate()
-        self.assertIn("still running", self.operator("pause", "async", "--wait", "100ms").stderr)
+        self.assertIn("still running", self.hookonce("pause", "async", "--wait", "100ms", code=None).stderr)
         self.order("other", word="processed")
         self.open_gate()
         self.cli("pause", "async")
@@ -258,14 +258,14 @@ class Races(Case):
     def test_new_events_queue_behind_the_backlog(self):
         resume = self.resume_at_gate()
         self.order("a")
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.open_gate()
         self.finish(resume)
         self.assertEqual(self.effects(), ["c", "b", "a"])
 
     def test_pause_stops_a_resume(self):
         resume = self.resume_at_gate()
-        self.operator("pause", "sync", "--wait", "1ms")
+        self.hookonce("pause", "sync", "--wait", "1ms", code=None)
         self.open_gate()
         self.assertIn("paused again", self.finish(resume, 1))
         self.assertEqual(self.states(), {"c": ("processed", 1), "b": ("paused", 0)})

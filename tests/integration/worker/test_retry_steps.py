@@ -24,9 +24,7 @@ class Retries(Shape):
         self.db.sql("INSERT INTO webhook_handlers VALUES ('%s', '%s', '%s(jsonb)')" % (provider, event_type, function))
 
     def cli(self, *args):
-        run = self.operator(*args, env=self.env)
-        self.assertEqual(run.returncode, 0, run)
-        return run.stdout
+        return self.hookonce(*args).stdout
 
     def retry(self, *args):
         self.cli("retry", "--yes", *args)
@@ -34,12 +32,12 @@ class Retries(Shape):
 
     def remedy(self):
         """The command that causes prints first."""
-        return re.search("hookonce ((?:retry|skip) .*)", self.operator("causes").stdout)[1].split()
+        return re.search("hookonce ((?:retry|skip) .*)", self.hookonce("causes", code=None).stdout)[1].split()
 
     def assertParked(self, error, count=1):
         self.assertEqual(self.db.count("webhook_inbox", "available_at = 'infinity' AND processed_at IS NULL AND last_error ~ '%s'" % error),
                          count, self.db.sql("SELECT outcome, last_error FROM webhook_inbox"))
-        self.assertEqual((self.db.count("seen"), self.operator("status", "--check").returncode), (0, 1))
+        self.assertEqual((self.db.count("seen"), self.hookonce("status", "--check", code=None).returncode), (0, 1))
 
     def assertHealthy(self):
         self.cli("status", "--check")
@@ -50,7 +48,7 @@ class Mollie(Retries):
         super().setUp()
         self.api = mollie.Api()
         self.addCleanup(self.api.close)
-        self.configure(self.api.section)
+        self.write_conf(self.api.section)
         self.bind("mollie-classic", "*")
 
     def post(self, outcome, id="tr_1"):
@@ -78,11 +76,11 @@ class Mollie(Retries):
             self.api.answer = lambda call: response
             self.retry()
             self.assertParked(error)
-        self.assertIn("calls the provider", self.operator("preview", self.receipts()[0][0]).stderr)
-        self.configure(self.api.section.replace("[endpoint mollie-classic]", "[endpoint renamed]"))
+        self.assertIn("calls the provider", self.hookonce("preview", self.receipts()[0][0], code=None).stderr)
+        self.write_conf(self.api.section.replace("[endpoint mollie-classic]", "[endpoint renamed]"))
         self.retry()
         self.assertParked("no longer configured")
-        self.configure(self.api.section)
+        self.write_conf(self.api.section)
         self.api.answer = self.api.serve
         self.correct_key()
         self.retry()
@@ -114,8 +112,8 @@ class Mollie(Retries):
     def test_each_sink_gets_one_forward(self):
         route = receiver.Route(lambda call: 200)
         self.addCleanup(route.close)
-        self.configure(self.api.section + "forward = all\nforward = payments\n[sink all]\ntype = http\nurl = {0}/all\n"
-                       "[sink payments]\ntype = http\nurl = {0}/payments\nevent_type = payment\n".format(route.url))
+        self.write_conf(self.api.section + "forward = all\nforward = payments\n[sink all]\ntype = http\nurl = {0}/all\n"
+                        "[sink payments]\ntype = http\nurl = {0}/payments\nevent_type = payment\n".format(route.url))
         self.post("parked")
         self.correct_key()
         self.retry()
@@ -150,7 +148,7 @@ class Mollie(Retries):
 class Unreadable(Retries):
     def setUp(self):
         super().setUp()
-        self.configure("[endpoint github]\npath = /g\nprovider = github\nsecret = k\n")
+        self.write_conf("[endpoint github]\npath = /g\nprovider = github\nsecret = k\n")
         self.bind("github", "*")
 
     def post(self, delivery, body, outcome="parked", **variables):
@@ -171,7 +169,7 @@ class Unreadable(Retries):
         self.retry("--ignored", *(event for event, _ in before))
         self.assertEqual(self.db.sql(errors), before)
         self.assertParked("^parked", len(bodies))
-        self.assertIn("parked", self.operator("preview", "d0").stdout)
+        self.assertIn("parked", self.hookonce("preview", "d0", code=None).stdout)
 
     @hook.slow
     def test_advised_remedy_is_skip(self):
@@ -186,7 +184,7 @@ class Unreadable(Retries):
     def test_variant(self):
         self.post("d1", b'{"a": 1}', "processed")
         self.post("d1", b"[7]", "duplicate")
-        run = self.operator("variants", "apply", self.db.one("SELECT id FROM webhook_variants"), "--yes")
+        run = self.hookonce("variants", "apply", self.db.one("SELECT id FROM webhook_variants"), "--yes", code=None)
         self.assertIn("not a readable event", run.stderr)
         self.assertEqual((run.returncode, self.db.count("seen")), (1, 1))
 
@@ -221,7 +219,7 @@ def test_every_reason_is_known_to_a_retry():
 class Unbound(Retries):
     def setUp(self):
         super().setUp()
-        self.configure("[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\nmode = async\n" % (hook.PATH, hook.SECRET))
+        self.write_conf("[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\nmode = async\n" % (hook.PATH, hook.SECRET))
         self.db.sql("CREATE FUNCTION broken(event jsonb) RETURNS void LANGUAGE plpgsql AS $$BEGIN RAISE 'broken'; END$$")
         self.bind("stripe", "order.paid", "broken")
         body = hook.event("evt_1", "order.paid", {"id": "o_1"})
@@ -256,14 +254,14 @@ class Confirmation(Retries):
         responses = [500, 500, 200]
         aws = receiver.Receiver(lambda call: (200, {}, sns.certificate()) if call.path == sns.CERT_PATH else responses.pop(0))
         self.addCleanup(aws.close)
-        self.configure(sns.section(aws.url))
+        self.write_conf(sns.section(aws.url))
         variables, body = sns.request(sns.message(aws.url, Type="SubscriptionConfirmation", Token="t", SubscribeURL=aws.url + "/?Token=t"))
         self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/webhooks/sns", **variables), body), 200, "parked")
         self.retry()
         self.assertParked("confirmation failed")
-        self.configure(sns.section(aws.url).replace(":mail", ":other"))
+        self.write_conf(sns.section(aws.url).replace(":mail", ":other"))
         self.retry()
         self.assertEqual(responses, [200])
-        self.configure(sns.section(aws.url))
+        self.write_conf(sns.section(aws.url))
         self.retry()
         self.assertEqual((responses, self.db.one("SELECT outcome FROM webhook_inbox")), ([], "ignored"))

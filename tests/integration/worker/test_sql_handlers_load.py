@@ -138,7 +138,7 @@ class Bound(WorkerCase):
         """What came before its handler was bound is given to it by retry --ignored."""
         self.deliver(thing(1), "ignored", path="/stripe/sync")
         self.db.sql(note("mine") + bind("a.b", "mine(jsonb)"))
-        subprocess.run([hook.OPERATOR, "retry", "--config", self.conf, "--ignored", "--yes"], check=True, stdout=subprocess.DEVNULL)
+        self.hookonce("retry", "--ignored", "--yes")
         self.worker("--drain")
         self.assertEqual(self.db.sql("SELECT event_id FROM notes"), [("evt_1",)])
         self.assertEqual(self.receipt("outcome"), ("processed",))

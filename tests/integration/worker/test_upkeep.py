@@ -68,7 +68,7 @@ class Drains(Logged):
         self.assertEqual((self.statements(PRIVILEGES), self.statements(HEARTBEAT), len(self.app.requests)), (1, 2, 5))
 
     def test_the_upkeep_of_cron_counts(self):
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.log_from_here()
         self.deliver(event("evt_1"), t=int(self.clock.now()))
         self.assertEqual((self.statements(UPKEEP), len(self.app.requests)), (0, 1))
@@ -150,7 +150,7 @@ class Daemons(Logged):
         hook.wait_for(lambda: processed(self.db) == self.db.count("outbox", "published_at IS NOT NULL") == 1)
 
     def test_a_daemon_dead_letters_between_two_upkeeps(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.start("worker")
         hook.wait_for(lambda: self.db.count("webhook_workers"), hook.PATIENCE)
         for n in 1, 2:

@@ -63,7 +63,7 @@ class Senders(Forward):
         return [queue for queue, s in self.sockets.items() if take(s)]
 
     def test_only_work_wakes(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(event("evt_1"), "ignored")
         self.assertEqual(self.woken(), [])
         self.deliver(hook.paid("evt_2"), "processed")
@@ -73,10 +73,10 @@ class Senders(Forward):
         self.assertEqual(self.woken(), ["messages"])
         self.deliver(event("evt_3"), "duplicate")
         self.assertEqual(self.woken(), [])
-        self.configure(STRIPE + ASYNC)
+        self.write_conf(STRIPE + ASYNC)
         self.deliver(hook.paid("evt_4"))
         self.assertEqual(self.woken(), ["receipts"])
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.woken(), ["messages"])
 
     def test_batch_wakes_every_slot(self):
@@ -89,14 +89,14 @@ class Senders(Forward):
 
     def test_list(self):
         self.db.sql(BIND.replace("stripe", "acme"))
-        self.configure("[endpoint e]\npath = /e\nprovider = hmac\nsender = acme\nheader = X-Token\nsigned = none\nsecret = hush\n"
-                       "each = body:events\nid = body:id\ntype = body:type\n" + ASYNC)
+        self.write_conf("[endpoint e]\npath = /e\nprovider = hmac\nsender = acme\nheader = X-Token\nsigned = none\nsecret = hush\n"
+                        "each = body:events\nid = body:id\ntype = body:type\n" + ASYNC)
         body = json.dumps({"events": [{"id": "a", "type": "order.paid"}, {"id": "b", "type": "order.paid"}]}).encode()
         self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/e", headers={"X-Token": "hush"}), body), 200, "accepted")
         self.assertEqual(self.woken(), ["receipts"])
 
     def test_operator(self):
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.deliver(event("evt_1"), "ignored")
         self.cli("status", "--json")
         self.assertEqual(self.woken(), [])
@@ -111,7 +111,7 @@ class Senders(Forward):
         directory_case.write(self.conf, text.replace(self.db.url, "host=/proc/nowhere"))
         self.deliver(event("evt_1"), "spooled")
         directory_case.write(self.conf, text)
-        self.cli("worker", "--drain")
+        self.drain_queue()
         self.assertEqual(self.woken(), ["messages"])
 
 
@@ -179,7 +179,7 @@ class Sleepers(Forward):
         """A worker follows its configuration to another inbox, and a killed one leaves its name to the next."""
         other = hook.Database()
         self.addCleanup(other.close)
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         worker = self.daemon("worker")
         hook.wait_for(lambda: is_bound(name_of(self.db, "receipts")), hook.PATIENCE)
         directory_case.write(self.conf, "database = %s\n%s" % (other.url, STRIPE))
@@ -194,7 +194,7 @@ class Sleepers(Forward):
 
     def test_stray_wake_ups_are_limited(self):
         """Each wake-up without work uses 50 ms of the limit. The bound grows with the time, so a slow machine passes too."""
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         self.db.flush_statistics()
         commits = "SELECT xact_commit, extract(epoch FROM clock_timestamp()) FROM pg_stat_database WHERE datname = current_database()"
         address = "\0" + name_of(self.db, "receipts")

@@ -34,7 +34,7 @@ class Case(health_case.Case):
     def tick(self, *args, code=0):
         """One run. Returns "EVENT CODE" for each alert that the command received."""
         self.out.write_text("")
-        self.last = self.run_("alerts", "run", *args)
+        self.last = self.hookonce("alerts", "run", *args, code=None)
         self.assertEqual((self.last.returncode, self.last.stdout, bool(self.last.stderr)), (code, "", code != 0), self.last)
         self.message = json.loads(self.out.read_text() or '{"alerts": []}')
         return ["%(event)s %(code)s" % alert for alert in self.message["alerts"]]

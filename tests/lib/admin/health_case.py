@@ -109,7 +109,7 @@ class Case(dashboard_case.Program):
                         "api = " + self.server.url, "api_key = rk_live_1", more, database=database)
 
     def run_(self, *args):
-        return subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
+        return self.hookonce(*args, code=None)
 
     def ok(self, *args):
         return self.hookonce(*args).stdout
@@ -140,7 +140,7 @@ class Case(dashboard_case.Program):
         self.assertEqual(started[0].wait(hook.PATIENCE), -9)
         self.server.answer = self.respond
         simulated_time.age(self.db, 300)
-        self.ok("worker", "--drain")
+        self.drain_queue()
 
     def handler(self, body, event_type="invoice.paid"):
         self.db.sql("CREATE OR REPLACE FUNCTION h(e jsonb) RETURNS void LANGUAGE plpgsql AS $$ BEGIN %s; END $$;"
@@ -160,7 +160,7 @@ class Case(dashboard_case.Program):
         self.age(interval, "hookonce_queue", "waiting_since")
 
     def findings(self, *args):
-        return json.loads(self.run_("causes", "--json", *args).stdout)
+        return json.loads(self.hookonce("causes", "--json", *args, code=None).stdout)
 
     def codes(self):
         return [f["code"] for f in self.findings()]
@@ -177,23 +177,23 @@ class Case(dashboard_case.Program):
     def assertViews(self, codes, verdict):
         """Every view has exactly these findings, all with the verdict as their severity."""
         expected = [(code, verdict) for code in codes]
-        for page in (self.ask("", env=self.env).body.decode(), self.run_("page").stdout):
-            self.assertEqual(re.findall(r'data-code="(\w+)" data-severity="(\w+)"', page), expected, self.run_("causes"))
+        for page in (self.ask("", env=self.env).body.decode(), self.hookonce("page", code=None).stdout):
+            self.assertEqual(re.findall(r'data-code="(\w+)" data-severity="(\w+)"', page), expected, self.hookonce("causes", code=None))
             self.assertEqual(re.findall(r'data-status="(\w+)"', page), [verdict])
             self.assertEqual("Healthy" in dashboard_case.Page(page).texts, verdict == "ok")
             self.assertBrowserAdvice(page)
         for to in "setup?all=1", "reviews", "event?id=evt_1":
             self.assertBrowserAdvice(self.ask(to, env=self.env).body.decode() if codes else "")
-        check = self.run_("status", "--check")
+        check = self.hookonce("status", "--check", code=None)
         self.assertEqual((check.returncode, re.findall(r" \[(\w+)\],", check.stdout), check.stdout.count("\n")),
                          (3 if UNMEASURED & set(codes) else LEVELS.index(verdict), [] if verdict == "ok" else codes, 1))
         for command in ("causes", "doctor"):
-            self.assertEqual(re.findall(r"(\w+) \[(\w+)\]: ", self.run_(command).stdout),
+            self.assertEqual(re.findall(r"(\w+) \[(\w+)\]: ", self.hookonce(command, code=None).stdout),
                              [("notice" if verdict == "ok" else verdict, code) for code in codes], command)
-        for text in (self.run_("status", "--json").stdout, self.ask("status.json", env=self.env).body):
+        for text in (self.hookonce("status", "--json", code=None).stdout, self.ask("status.json", env=self.env).body):
             status = json.loads(text)
             self.assertEqual((status["status"], [(f["code"], f["severity"]) for f in status["findings"]]), (verdict, expected))
-        for text in (self.run_("status", "--prometheus").stdout, self.ask("metrics", env=self.env).body.decode()):
+        for text in (self.hookonce("status", "--prometheus", code=None).stdout, self.ask("metrics", env=self.env).body.decode()):
             self.assertEqual(re.findall(r'hookonce_findings{code="(\w+)",severity="(\w+)"', text), expected)
             self.assertIn("\nhookonce_status %d\n" % LEVELS.index(verdict), text)
 

@@ -24,7 +24,7 @@ class PauseCase(Forward, ListCase):
     def setUp(self):
         super().setUp()
         self.db.sql(HANDLER)
-        self.configure(self.SECTION % "body" + "".join(
+        self.write_conf(self.SECTION % "body" + "".join(
             "[endpoint {0}]\npath = /{0}\nprovider = stripe\nsecret = {1}\nmode = {0}\n".format(mode, hook.SECRET) for mode in MODES))
 
     def order(self, event_id, endpoint="sync", word="accepted", **members):

@@ -44,7 +44,7 @@ class AnyStack:
         for name in "stalled", "committed", "keys":
             (self.shop.directory / name).unlink(missing_ok=True)
         self.shop.write("mode", "")
-        self.configure("%sforward = %s\n%s" % (STRIPE, self.shop.url, ONCE))
+        self.write_conf("%sforward = %s\n%s" % (STRIPE, self.shop.url, ONCE))
 
     def post(self, key=KEY):
         """Returns the status and the confirmation of a direct request."""

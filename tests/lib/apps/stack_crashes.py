@@ -27,7 +27,7 @@ class Crashes:
     """A mixin for Forward. self.app is the proxy, self.shop the application, and self.store its database."""
 
     def launch(self):
-        self.configure("%sforward = %s\n%s" % (STRIPE, self.app.url, ONCE))
+        self.write_conf("%sforward = %s\n%s" % (STRIPE, self.app.url, ONCE))
         self.inbox = self.responder()
         self.start_dispatcher()
         self.addCleanup(lambda: (self.dispatcher.kill(), self.dispatcher.wait()))

@@ -34,9 +34,7 @@ class Forward(Shape):
         self.db.sql("INSERT INTO hookonce_sinks (name, confirmed) VALUES ('%s', true) ON CONFLICT (name) DO UPDATE SET confirmed = true" % sink)
 
     def cli(self, *args):
-        run = self.operator(*args, env=hook.environment(), timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, 0, run)
-        return run.stdout
+        return self.hookonce(*args).stdout
 
     def dispatch(self, *args):
         """Returns the requests that one drain makes."""

@@ -82,8 +82,8 @@ class Case(Forward):
         """Google's endpoints get a valid token by default."""
         if token is None and name.startswith("google"):
             token = google_token(name)
-        return self.send(responder, "/webhooks/" + name, body, {"HTTP_AUTHORIZATION": token and "Bearer " + token,
-                                                                "CONTENT_TYPE": "text/plain" if name == "wix" else "application/json"})
+        return responder.post("/webhooks/" + name, body, {"HTTP_AUTHORIZATION": token and "Bearer " + token,
+                                                          "CONTENT_TYPE": "text/plain" if name == "wix" else "application/json"})
 
     def payload(self, event_id):
         return json.loads(self.db.one("SELECT payload FROM webhook_inbox WHERE event_id = '%s'" % event_id))

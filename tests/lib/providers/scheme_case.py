@@ -32,7 +32,7 @@ class Shape(hook.Case):
         self.write_conf(text)
 
     def start(self, text):
-        self.configure(text)
+        self.write_conf(text)
         return self.responder()
 
     def send(self, r, path, body, variables, method="POST"):
@@ -43,7 +43,7 @@ class Shape(hook.Case):
 
     def refused(self, text):
         """The message about a configuration."""
-        self.configure(text)
+        self.write_conf(text)
         return self.hookonce("config", code=3).stderr
 
     def operator(self, *args, **more):
@@ -61,7 +61,7 @@ class ListCase(Shape):
 
     def post(self, r, events):
         body = events if isinstance(events, bytes) else json.dumps(events).encode()
-        return self.send(r, "/c", body, {"HTTP_X_SIGN": mac("k", body).hex()})
+        return r.post("/c", body, {"HTTP_X_SIGN": mac("k", body).hex()})
 
 
 PAYPAL_CERT_PATH = "/v1/notifications/certs/CERT-360caa42-fca2a594-1d93a270"

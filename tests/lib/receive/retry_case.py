@@ -35,7 +35,7 @@ class Case(spool_case.Case):
 
     def recover(self):
         self.endpoint(self.keys)
-        hook.wait_for(lambda: self.command("worker", "--drain") and not self.files())
+        hook.wait_for(lambda: self.drain_queue() and not self.files())
 
     def request(self, event, at=None, **headers):
         body, at = json.dumps(event).encode(), str(at or int(time.time()))

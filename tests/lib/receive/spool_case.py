@@ -63,7 +63,7 @@ class Case(hook.Case):
 
     def drain(self, *args, code=0, **more):
         self.configure(*args, **more)
-        return self.command("worker", "--drain", code=code)
+        return self.drain_queue(code=code)
 
     def files(self, where="new"):
         return sorted(os.path.join(self.spool, where, name) for name in os.listdir(os.path.join(self.spool, where)))
