@@ -90,7 +90,7 @@ MUTANTS = {
          ["providers/test_self_hosted.py::SelfHosted::test_gitea_form"]),
         ("the request context keeps a secret", [("src/provider/event/sensitive.c", "if (contains(text, len, policy->secrets.of[i].text))", "if (false)")],
          ["receive/test_variants.py::Context::test_no_secrets"]),
-        ("any signature will do", [("src/provider/verify/scheme.c", "if (digest_equal(want, signature->of[i].bytes, digest_len(scheme->hash)))", "if (i >= 0)")],
+        ("any signature will do", [("src/provider/verify/scheme.c", "digest_equal(want, signature->of[i].bytes, len)", "i >= 0")],
          ["scheme/vectors", "receive/test_cgi.py::Answers::test_signatures"]),
         ("a secret in the body is stored", [("src/provider/event/payload.c", "s->found = true;", "")],
          ["receive/test_bodies.py::Secrets::test_encodings"]),
