@@ -30,6 +30,8 @@ SELECT * FROM outlook LEFT JOIN (
 
 -- name: dispatch_probe
 -- Checks that commits are confirmed. If there is a synchronous standby, locks one unsent message: nothing changes, but
--- COMMIT waits for the standby.
-SELECT 1 FROM outbox WHERE published_at IS NULL AND current_setting('synchronous_standby_names') <> ''
+-- COMMIT waits for the standby. A claim would skip that message, so those that keep an order (turns_lock) wait meanwhile.
+SELECT 1 FROM outbox
+ WHERE published_at IS NULL AND (SELECT true FROM pg_advisory_xact_lock_shared('hookonce_queue'::regclass::oid::integer, 47)
+                                  WHERE current_setting('synchronous_standby_names') <> '')
  ORDER BY aggregate_type, aggregate_id LIMIT 1 FOR UPDATE SKIP LOCKED

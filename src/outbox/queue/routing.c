@@ -69,6 +69,22 @@ static void add_kind(struct jsonbuild root, const struct conf *conf, const struc
     jsonbuild_text(kind, "ids", db_value(kinds, row, IDS));
 }
 
+static enum status enqueue(struct db *db, const struct conf *conf, const char *kinds,
+                           const char *forwards, int *count)
+{
+    const struct db_statement statements[] = {
+        {routing_lock_sql, NULL},
+        {SQL(routing_enqueue, .kinds = JSON(kinds), .hash = INT(routing_hash(conf)),
+             .forwards = JSON(forwards), .withheld = TEXT(WITHHELD_ERROR))}};
+    struct db_rows *rows;
+    enum status status = sink_queue_batch(db, statements, ARRAY_LEN(statements), &rows);
+
+    if (status == ST_OK)
+        *count += (int)db_number(rows, 0, DB_ONLY_COLUMN);
+    db_rows_free(rows);
+    return status;
+}
+
 static enum status route_kinds(struct db *db, const struct conf *conf, const char *forwards,
                                const struct db_rows *kinds, int *count)
 {
@@ -79,11 +95,7 @@ static enum status route_kinds(struct db *db, const struct conf *conf, const cha
     for (int row = 0; row < db_rows_count(kinds); row++)
         add_kind(root, conf, kinds, row);
     if (!buf_failed(&json))
-        status = sink_queue_count(db,
-                                  SQL(routing_enqueue, .kinds = JSON(json.data),
-                                      .hash = INT(routing_hash(conf)), .forwards = JSON(forwards),
-                                      .withheld = TEXT(WITHHELD_ERROR)),
-                                  count);
+        status = enqueue(db, conf, json.data, forwards, count);
     buf_release(&json);
     return status;
 }

@@ -14,24 +14,29 @@ SELECT aggregate_type, event_type, array_agg(id), bool_and(sink IS NOT NULL), ma
          ORDER BY id LIMIT $most) AS new
  GROUP BY 1, 2
 
+-- name: routing_lock
+-- Dispatchers route one at a time. Otherwise one with --drain could find all messages locked by another, and exit. This is a
+-- statement of its own, so that routing_enqueue sees what the lock's previous holder has routed.
+SELECT pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 18)
+
 -- name: routing_enqueue
 -- Adds messages to the queues of their sinks as new, and returns how many messages were routed.
 --   $kinds [{ids, sinks}]
 --   $forwards as in claim.sql
 WITH wanted AS MATERIALIZED (
   SELECT unnest(ids) AS id, sinks FROM jsonb_to_recordset($kinds) AS kind (ids bigint[], sinks text[])
-   -- Dispatchers take turns. Otherwise one with --drain could find all messages locked by another, and exit.
-   WHERE (SELECT true FROM pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 18))
 ), candidate AS (
   -- A message that cannot be locked holds back the later ones of its aggregate. A forward gets here after a replay by SQL.
+  -- A message that is routed already must not be locked: a claim would skip it, and send a later one first.
   SELECT o.*, CASE WHEN o.sink IS NULL THEN sinks ELSE ARRAY[o.sink] END AS sinks, aggregate,
          bool_and(o.id IS NOT NULL AND busy IS NULL) OVER (PARTITION BY aggregate ORDER BY wanted.id) AS in_order
     FROM wanted
-         CROSS JOIN LATERAL (SELECT hashtextextended(aggregate_id, hashtextextended(aggregate_type, 0)) AS aggregate
+         CROSS JOIN LATERAL (SELECT hashtextextended(aggregate_id, hashtextextended(aggregate_type, 0)) AS aggregate,
+                                    published_at IS NULL AND coalesce(routing, 0) = 0 AS unrouted
                                FROM outbox WHERE id = wanted.id OFFSET 0) AS unlocked
          LEFT JOIN LATERAL (SELECT id, sink, published_at, routing, available_at, attempts, last_error, first_sent_at,
                                    delivered_to, replay_sinks, skipped_sinks, created_at, replayed_at
-                              FROM outbox WHERE id = wanted.id OFFSET 0 FOR NO KEY UPDATE SKIP LOCKED) AS o
+                              FROM outbox WHERE id = wanted.id AND unrouted OFFSET 0 FOR NO KEY UPDATE SKIP LOCKED) AS o
                 ON published_at IS NULL AND coalesce(routing, 0) = 0
          LEFT JOIN LATERAL (
            -- Locks the deliveries that refiltered may change.
