@@ -21,6 +21,11 @@ static struct sink_scheduler *scheduler_of(struct active_attempts *active, const
     return &active->schedulers[a->sink - active->conf->sinks];
 }
 
+static struct sink_claim *claim_of(struct active_attempts *active, const struct attempt *a)
+{
+    return &active->claims[a->sink - active->conf->sinks];
+}
+
 void active_attempts_count_inherited(struct active_attempts *active)
 {
     for (int i = 0; i < active->conf->sink_count; i++) {
@@ -184,12 +189,17 @@ static bool note_claim(struct sink_scheduler *scheduler, struct sink_claim *clai
     int count = got[TIER_UNTRIED] + got[TIER_RETRIES];
     bool exhausted;
 
-    if (claim->awaits_turn && count == 0) {
+    if (claim->demand.most == 0)
+        return false;
+    exhausted = end_claim(claim, got, began);
+    turns_note_claim(&claim->turns, count > 0);
+    /* Such a claim may not have read the untried deliveries, so the cursor could skip some. */
+    if (conf_sink_takes_turns(scheduler->sink) && got[TIER_UNTRIED] == 0)
         sink_claim_rewind(claim);
-        sink_scheduler_await_turn(scheduler);
+    if (turns_must_wait(&claim->turns)) {
+        sink_scheduler_await_turn(scheduler, QUEUE_POLL_MS);
         return false;
     }
-    exhausted = end_claim(claim, got, began);
     sink_scheduler_claimed(scheduler, &claim->demand, exhausted);
     return exhausted && scheduler->slots_used + count == 0;
 }
@@ -256,13 +266,25 @@ static enum status apply_rates(struct active_attempts *active, struct attempt *l
     return status;
 }
 
+/* A turn goes on even if its probe cannot be started. */
+static void start_owed_probes(struct active_attempts *active)
+{
+    for (int i = 0; i < active->conf->sink_count; i++) {
+        if (active->claims[i].turns.turn == TURN_NEEDS_PROBE) {
+            turns_note_probe(&active->claims[i].turns);
+            active->owes_probe = true;
+        }
+    }
+    if (active->owes_probe)
+        active_attempts_probe(active);
+}
+
 enum status active_attempts_claim(struct active_attempts *active, int batch, bool *starved)
 {
     struct attempt *claimed = NULL;
     enum status status;
 
-    if (active->owes_probe)
-        active_attempts_probe(active);
+    start_owed_probes(active);
     db_until(active->db, clock_ms() + SINK_QUEUE_MS);
     status = apply_rates(active, NULL);
     if (status != ST_OK || !collect_demands(active, batch))
@@ -274,6 +296,8 @@ enum status active_attempts_claim(struct active_attempts *active, int batch, boo
     if (status == ST_OK)
         status = apply_rates(active, claimed);
     take_over(active, claimed, status != ST_OK);
+    if (status == ST_OK)
+        start_owed_probes(active);
     return status;
 }
 
@@ -282,8 +306,10 @@ void active_attempts_probe(struct active_attempts *active)
     struct attempt *probes = recovery_probes(active->db, active->conf);
 
     active->owes_probe = false;
-    for (struct attempt *a = probes; a != NULL; a = a->next)
+    for (struct attempt *a = probes; a != NULL; a = a->next) {
         attempt_start(a, active->pool);
+        turns_note_probe(&claim_of(active, a)->turns);
+    }
     take_over(active, probes, false);
 }
 
@@ -366,6 +392,40 @@ static enum status hold_destinations(struct active_attempts *active)
     return status;
 }
 
+/* A failure costs only time, and must not keep the results from being recorded. */
+static void yield_turns(struct active_attempts *active)
+{
+    for (const struct attempt *a = active->list; a != NULL; a = a->next) {
+        int gap_ms;
+
+        if (a->state != ATTEMPT_ENDED || !attempt_has_failed(a))
+            continue;
+        gap_ms = a->inherited
+                     ? 0
+                     : clock_left(scheduler_of(active, a)->tiers[TIER_RETRIES].paused_until);
+        if (turns_yield(active->db, a, gap_ms) != ST_OK)
+            log_say("cannot put new events before the retries of %s: %s", a->sink->name,
+                    db_error(active->db));
+    }
+}
+
+/* Tells a sink's next claim what a finished attempt or probe has changed. */
+static void prepare_next_claim(struct active_attempts *active, const struct attempt *a)
+{
+    bool has_successors = a->verdict != VERDICT_DELIVERED || a->ordered;
+
+    active->may_have_successors |= has_successors;
+    if (a->inherited)
+        return;
+    turns_note_result(&claim_of(active, a)->turns);
+    if (a->message.probe && turns_must_wait(&claim_of(active, a)->turns))
+        sink_scheduler_await_turn(scheduler_of(active, a), 0);
+    if (a->state == ATTEMPT_RETURNED) /* it has its old place again */
+        sink_claim_rewind(claim_of(active, a));
+    if (has_successors)
+        sink_scheduler_notify(scheduler_of(active, a));
+}
+
 /* Logs and frees the finished attempts whose result is recorded. Also discards unrecorded results
  * whose lease ends by expired, a clock_ms. */
 static void retire(struct active_attempts *active, int64_t expired)
@@ -384,19 +444,14 @@ static void retire(struct active_attempts *active, int64_t expired)
         if (a->verdict == VERDICT_OPEN) /* the facts could not be read */
             a->verdict = verdict_after_sending(a);
         if (a->message.probe)
-            recovery_note_probe(active->db, a);
+            recovery_note_probe(active->db, active->policy, a);
         else if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
             attempt_log(a, outbox_max_attempts(active->policy, a->sink));
-        active->owes_probe |= !a->message.probe && attempt_has_failed(a) &&
-                              attempt_backoff(a) > RECOVERY_LONG_BACKOFF;
+        active->owes_probe |= recovery_wants_probe(a);
+        active->progressed |= a->state == ATTEMPT_ENDED && a->record == RECORD_DONE &&
+                              (a->number == 1 || !attempt_has_failed(a));
         sdk_notes_add(active->notes, active->conf, a);
-        if (a->state == ATTEMPT_RETURNED && !a->inherited) /* it has its old place again */
-            sink_claim_rewind(&active->claims[a->sink - active->conf->sinks]);
-        if (a->verdict != VERDICT_DELIVERED || a->ordered) {
-            if (!a->inherited)
-                sink_scheduler_notify(scheduler_of(active, a));
-            active->may_have_successors = true;
-        }
+        prepare_next_claim(active, a);
         *link = a->next;
         attempt_free(a);
     }
@@ -445,8 +500,10 @@ static enum status record_results(struct active_attempts *active)
     status = hold_destinations(active);
     if (status == ST_OK)
         status = forward_confirm(active->db, active->list, active->conf, active->notes);
-    if (status == ST_OK)
+    if (status == ST_OK) {
+        yield_turns(active);
         status = sink_queue_record(active->db, active->policy, active->list);
+    }
     if (status == ST_OK)
         recall(active);
     note_renewals(active, began);

@@ -234,24 +234,35 @@ static int retry_after(const struct attempt *a)
 
 /* Returns 2 seconds for the first attempt, and twice as many for each further one that was not
  * early. */
-static int backoff_seconds(const struct attempt *a, int max)
+static int backoff_seconds(const struct attempt *a, int doublings, int max)
 {
     int regular = a->number > a->early_retries ? a->number - a->early_retries : 1;
 
-    return (int)(backoff_ms(1000, max * INT64_C(1000), regular) / 1000);
+    return (int)(backoff_ms(1000, max * INT64_C(1000), regular + doublings) / 1000);
+}
+
+/* An unconfirmed success starts with the longest backoff, because it has so few attempts to outlast
+ * its cause. */
+int attempt_backoff_limit(const struct attempt *a, int doublings)
+{
+    return a->verdict == VERDICT_UNCONFIRMED ? BACKOFF_MAX
+                                             : backoff_seconds(a, doublings, BACKOFF_MAX);
+}
+
+double attempt_wait(const struct attempt *a, double backoff)
+{
+    int least = a->result.gone ? GONE_BACKOFF : retry_after(a);
+
+    return backoff > least ? backoff : least;
 }
 
 /* Exponential backoff, shortened by a jitter of up to half. The jitter comes from the lease token:
- * multiplying by the golden ratio spreads consecutive tokens evenly. An unconfirmed success starts
- * with the longest backoff, because it has so few attempts to outlast its cause. */
+ * multiplying by the golden ratio spreads consecutive tokens evenly. */
 double attempt_backoff(const struct attempt *a)
 {
     uint32_t spread = (uint32_t)strtoull(a->message.token, NULL, 10) * 0x9e3779b9U;
-    int most = a->verdict == VERDICT_UNCONFIRMED ? BACKOFF_MAX : backoff_seconds(a, BACKOFF_MAX);
-    double seconds = most * (1 - spread / 0x1p33);
-    int least = a->result.gone ? GONE_BACKOFF : retry_after(a);
 
-    return seconds > least ? seconds : least;
+    return attempt_wait(a, attempt_backoff_limit(a, 0) * (1 - spread / 0x1p33));
 }
 
 const char *attempt_tenant_destination(const struct attempt *a)
@@ -283,7 +294,7 @@ int attempt_hold_seconds(const struct attempt *a)
         return HOLD_GONE_SECONDS;
     if (retry_after(a) > 0)
         return retry_after(a);
-    return backoff_seconds(a, THROTTLE_MAX);
+    return backoff_seconds(a, 0, THROTTLE_MAX);
 }
 
 static void log_message(struct log_line *line, const char *outcome, const struct sink_message *m,

@@ -141,8 +141,13 @@ const char *attempt_dead_reason(const struct attempt *a, int max_attempts);
 
 /* Returns whether the application confirmed a forward with the flag no-rollback. */
 bool attempt_cannot_roll_back(const struct attempt *a);
-/* Returns the seconds until a failed attempt is retried. */
+/* Returns the seconds until a failed attempt is retried, with jitter. */
 double attempt_backoff(const struct attempt *a);
+/* Returns the longest backoff in seconds, after that many further doublings. */
+int attempt_backoff_limit(const struct attempt *a, int doublings);
+/* Returns the seconds of a backoff, or more if the response has asked for that. */
+double attempt_wait(const struct attempt *a, double backoff);
+#define ATTEMPT_LONG_BACKOFF 60 /* seconds; a longer one is always worth an early retry */
 /* Returns the tenant if it has its own URL, and so is held separately from its sink; else NULL. */
 const char *attempt_tenant_destination(const struct attempt *a);
 /* Writes the name of its destination in hookonce_sinks: SINK or SINK/TENANT. */

@@ -92,11 +92,12 @@ static bool any_sink_polls(const struct dispatcher *d)
 
 /* The process that has a sink's turn may end before the queue is empty, so a drain waits for the
  * turn until its own time is up. Without a time limit, it waits only during its first minute, or
- * the runs of a cron job would pile up behind a long backlog. */
+ * the runs of a cron job would pile up behind a long backlog. It always waits for a probe. */
 static bool awaits_turn(const struct dispatcher *d, const struct queue *q, int sink)
 {
     return d->active.schedulers[sink].turn_poll != 0 &&
-           (!q->drain || q->until_ms != INT64_MAX || clock_ms() < d->began + TURN_PATIENCE_MS);
+           (!q->drain || q->until_ms != INT64_MAX || clock_ms() < d->began + TURN_PATIENCE_MS ||
+            d->active.claims[sink].turns.turn != TURN_TAKEN);
 }
 
 /* Returns whether due messages are waiting only for a turn or a pause that is worth waiting for. */
@@ -399,6 +400,18 @@ bool dispatch_uses(const struct dispatcher *d, const struct conf *conf)
     while (a != NULL && conf != NULL && a->sink->conf != conf)
         a = a->next;
     return a != NULL;
+}
+
+/* The process that has a turn is making the progress, but may end at any time. */
+bool dispatch_was_cut_short(const struct dispatcher *d, int64_t until_ms)
+{
+    bool progressed = d->active.progressed, has_more = clock_left(until_ms) == 0;
+
+    for (int i = 0; i < d->active.conf->sink_count; i++) {
+        progressed |= d->active.claims[i].turns.turn == TURN_TAKEN;
+        has_more |= d->active.schedulers[i].rate_backlog;
+    }
+    return progressed && has_more;
 }
 
 void dispatch_free(struct dispatcher *d)

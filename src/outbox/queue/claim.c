@@ -2,6 +2,7 @@
 
 #include "common/jsonbuild.h"
 #include "outbox/queue/claim.sql.h"
+#include "outbox/queue/turns.sql.h"
 #include "postgres/lost_attempts.h"
 #include "sink_queue.h"
 
@@ -38,10 +39,10 @@ void sink_claim_rewind(struct sink_claim *claim)
     memset(claim->cursors, 0, sizeof(claim->cursors));
 }
 
-static struct jsonbuild add_tier(struct jsonbuild tiers, const struct sink_claim *claim,
-                                 enum tier tier, int most)
+static struct jsonbuild add_tier(struct jsonbuild parent, const char *name,
+                                 const struct sink_claim *claim, enum tier tier, int most)
 {
-    const struct jsonbuild options = jsonbuild_object(tiers, NULL);
+    const struct jsonbuild options = jsonbuild_object(parent, name);
 
     jsonbuild_text(options, "states", tier == TIER_RETRIES ? "{sending,retrying}" : "{pending}");
     jsonbuild_number(options, "most", most);
@@ -51,32 +52,52 @@ static struct jsonbuild add_tier(struct jsonbuild tiers, const struct sink_claim
 
 static void add_cursor(struct jsonbuild options, const struct sink_cursor *cursor)
 {
+    if (!cursor->partial)
+        return;
     jsonbuild_number(options, "due_us", cursor->due_us - (cursor->caught_up ? OVERLAP_US : 0));
     jsonbuild_number(options, "after_id", cursor->message_id);
     jsonbuild_bool(options, "caught_up", cursor->caught_up);
 }
 
+static void add_tiers(struct jsonbuild options, const struct sink_claim *claim)
+{
+    const struct sink_demand *demand = &claim->demand;
+    const struct jsonbuild tiers = jsonbuild_array(options, "tiers");
+
+    if (demand->newest)
+        jsonbuild_bool(add_tier(tiers, NULL, claim, TIER_UNTRIED, 1), "newest", true);
+    for (int i = 0; i < TIERS; i++) {
+        enum tier tier = demand->order[i];
+
+        add_cursor(add_tier(tiers, NULL, claim, tier, demand->of_tier[tier]),
+                   &claim->cursors[tier]);
+    }
+}
+
+/* The retries get no cursor, because one that has its place back would be behind it. */
+static void add_turn(struct jsonbuild options, const struct conf_sink *sink,
+                     const struct sink_claim *claim)
+{
+    const int *wanted = claim->demand.of_tier;
+
+    jsonbuild_number(options, "number", sink - sink->conf->sinks);
+    turns_add_options(&claim->turns, sink, wanted[TIER_RETRIES] == 0, options);
+    add_cursor(add_tier(options, "untried", claim, TIER_UNTRIED, wanted[TIER_UNTRIED]),
+               &claim->cursors[TIER_UNTRIED]);
+    add_tier(options, "retries", claim, TIER_RETRIES, 1);
+}
+
 static void add_claim(struct jsonbuild root, const struct outbox_policy *policy,
                       const struct conf_sink *sink, const struct sink_claim *claim)
 {
-    const struct sink_demand *demand = &claim->demand;
     const struct jsonbuild options = jsonbuild_object(root, sink->name);
-    struct jsonbuild tiers;
 
-    jsonbuild_number(options, "most", demand->most);
+    jsonbuild_number(options, "most", claim->demand.most);
     jsonbuild_number(options, "max_attempts", outbox_max_attempts(policy, sink));
     if (conf_sink_takes_turns(sink))
-        jsonbuild_bool(options, "takes_turns", true);
-    tiers = jsonbuild_array(options, "tiers");
-    if (demand->newest)
-        jsonbuild_bool(add_tier(tiers, claim, TIER_UNTRIED, 1), "newest", true);
-    for (int i = 0; i < TIERS; i++) {
-        enum tier tier = demand->order[i];
-        const struct jsonbuild tier_options = add_tier(tiers, claim, tier, demand->of_tier[tier]);
-
-        if (claim->cursors[tier].partial)
-            add_cursor(tier_options, &claim->cursors[tier]);
-    }
+        add_turn(options, sink, claim);
+    else
+        add_tiers(options, claim);
 }
 
 static void add_lost(struct jsonbuild list, const struct db_rows *rows, int row)
@@ -113,28 +134,15 @@ static void record_lost(struct db *db, const struct outbox_policy *policy, const
     buf_release(&json);
 }
 
-static void note_awaited_turns(const struct conf *conf, struct sink_claim *claims,
-                               const struct db_rows *awaited)
-{
-    enum { SINK };
-
-    for (int i = 0; i < conf->sink_count; i++) {
-        claims[i].awaits_turn = false;
-        for (int row = 0; awaited != NULL && row < db_rows_count(awaited); row++)
-            claims[i].awaits_turn |= strcmp(db_value(awaited, row, SINK), conf->sinks[i].name) == 0;
-    }
-}
-
 /* Runs the claim's transaction. It includes the statements for turns only if a sink needs them. */
 static enum status run_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const char *sinks, const char *forwards,
                              struct sink_claim *claims, struct db_rows **rows)
 {
-    enum { LOCK, AWAITED, CLAIM, STATEMENTS };
+    enum { LOCK, DECIDE, CLAIM, STATEMENTS };
     const struct db_statement statements[STATEMENTS] = {
-        [LOCK] = {sink_queue_lock_turns_sql, NULL},
-        [AWAITED] = {SQL(sink_queue_awaited_turns, .sinks = JSON(sinks),
-                         .forwards = JSON(forwards))},
+        [LOCK] = {turns_lock_sql, NULL},
+        [DECIDE] = {SQL(turns_decide, .sinks = JSON(sinks), .forwards = JSON(forwards))},
         [CLAIM] = {SQL(sink_queue_claim, .sinks = JSON(sinks), .forwards = JSON(forwards),
                        .lease_seconds = INT(policy->lease_seconds))}};
     struct db_rows *results[STATEMENTS] = {NULL};
@@ -147,9 +155,12 @@ static enum status run_claim(struct db *db, const struct outbox_policy *policy,
     }
     status =
         db_batch(db, &sink_queue_limits, statements + first, STATEMENTS - first, results + first);
-    note_awaited_turns(conf, claims, results[AWAITED]);
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (claims[i].demand.most > 0)
+            turns_read(&claims[i].turns, &conf->sinks[i], results[DECIDE]);
+    }
     db_rows_free(results[LOCK]);
-    db_rows_free(results[AWAITED]);
+    db_rows_free(results[DECIDE]);
     *rows = results[CLAIM];
     return status;
 }

@@ -5,6 +5,7 @@
 #include "outbox/dispatch.h"
 #include "outbox/sink/scheduler.h"
 #include "postgres/rescan.h"
+#include "turns.h"
 
 /* Where the next claim starts among a tier's deliveries that have no tenant; postgres/rescan.h says
  * why. The order within an aggregate does not depend on it. Zeroed, it starts at the beginning. */
@@ -28,14 +29,14 @@ struct sink_claim {
     struct sink_demand demand;
     struct sink_cursor cursors[TIERS];       /* not moved if demand.newest is set */
     char served[TIERS][CONF_TENANT_MAX + 1]; /* the next claim starts after this tenant */
-    bool awaits_turn; /* set by the claim: deliveries are due, but another attempt has the turn */
+    struct turns turns;
 };
 
 /* Makes the next claim read the sink's queue from its beginning. */
 void sink_claim_rewind(struct sink_claim *claim);
 
 /* Claims what claims[i] asks for, for each sink of conf that is not held. A sink that takes
- * turns (conf_sink_takes_turns) gets nothing while any process has a lease for it. forwards: JSON,
+ * turns gets what turns.h allows, and has its turn set. forwards: JSON,
  * with a member for each sink that names the endpoint which forwards to it, or is "". */
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const char *forwards,

@@ -54,62 +54,30 @@ SELECT of_tenant.*
         ORDER BY available_at, message_id LIMIT tier.most FOR NO KEY UPDATE OF q SKIP LOCKED) AS of_tenant
  LIMIT tier.most
 
--- part: claim_wanted
--- Follows WITH. Defines "wanted": the $sinks that are not held, and whose forwarding endpoint is not paused.
-held AS (
-  -- include: sink_queue_held
-), wanted AS (
-  SELECT * FROM jsonb_each($sinks) AS given (name, options)
-   WHERE name NOT IN (TABLE held)
-     AND name NOT IN (SELECT key FROM jsonb_each_text($forwards) JOIN hookonce_pauses ON endpoint = value)
-)
-
--- part: claim_turn_is_taken
--- The sink "wanted" gets one attempt at a time, and some process has the turn. The turn is no more than an unexpired
--- lease, so it ends with the attempt's result, or by itself if the process has died.
-(SELECT true FROM hookonce_queue
-  WHERE options ? 'takes_turns' AND state IN ('pending', 'sending', 'retrying') AND (sink, state) = (wanted.name, 'sending')
-    AND available_at > now() LIMIT 1) IS NOT NULL
-
--- name: sink_queue_lock_turns
--- Precedes the next two statements in their transaction if a sink takes turns. It is a statement of its own, so that they
--- see the lease of the lock's previous holder.
-SELECT pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 47)
-
--- name: sink_queue_awaited_turns
--- Returns the sinks whose due deliveries wait for the turn. The parameters are those of sink_queue_claim.
-WITH
--- include: claim_wanted
-SELECT name FROM wanted
- WHERE CASE WHEN
-         -- include: claim_turn_is_taken
-       THEN (SELECT true FROM hookonce_queue
-              WHERE state IN ('pending', 'sending', 'retrying') AND sink = name AND available_at <= now() LIMIT 1) END
-
 -- name: sink_queue_claim
 -- Leases due deliveries. One whose lease has expired is due again.
---   $sinks     {sink: {most, max_attempts, takes_turns, tiers: [{states, most, newest, served, and the members of its struct sink_cursor}]}}
+--   $sinks     {sink: {most, max_attempts, tiers: [{states, most, newest, served, and the members of its struct sink_cursor}]}}
 --              A tier has the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
 --              served is the tenant that got the tier's last turn, or "".
+--              A sink that takes turns has turn_ms, the length of a turn, and gets its tiers from turns_decide, under its number.
 --   $forwards  {sink: the endpoint that forwards to it, or ""}
 -- Returns the CLAIM_ columns of attempt.h.
 WITH
--- include: claim_wanted
+-- include: sink_queue_wanted
 , due AS (
-  SELECT of_sink.* FROM wanted, LATERAL (
+  SELECT of_sink.*, (options ->> 'turn_ms')::float8 AS turn_ms FROM wanted, LATERAL (
     SELECT of_tier.*
-      FROM jsonb_to_recordset(options -> 'tiers')
+      FROM jsonb_to_recordset(coalesce(options -> 'tiers', nullif(current_setting('hookonce.tiers_' || (options ->> 'number'), true), '')::jsonb))
            AS tier (states text[], most integer, newest boolean, served text, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
              -- include: claim_tier
            ) AS of_tier
      LIMIT (options ->> 'most')::integer) AS of_sink
-   WHERE NOT
-     -- include: claim_turn_is_taken
 ), leased AS (
   -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
   UPDATE hookonce_queue
      SET state = 'sending', attempts = attempts + 1, available_at = now() + make_interval(secs => $lease_seconds),
-         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
+         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now()),
+         turn_ends_at = clock_timestamp() + turn_ms * interval '1 millisecond'
     FROM due WHERE ctid = row_version
   RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, lost_token, failed_attempt, last_error,
             unconfirmed_at, early_retries, order_key, tenant

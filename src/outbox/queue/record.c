@@ -11,6 +11,7 @@
 #include "outbox/sink_state.h"
 #include "recovery.h"
 #include "sink_queue.h"
+#include "turns.h"
 
 #include <stdio.h>
 
@@ -71,8 +72,9 @@ static void add_delivered(struct jsonbuild out, const struct attempt *a)
 static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_attempts)
 {
     const char *reason = attempt_dead_reason(a, max_attempts);
-    bool may_retry_early =
-        attempt_has_failed(a) && reason == NULL && a->early_retries < RECOVERY_EARLY_RETRIES;
+    bool may_retry_early = attempt_has_failed(a) && reason == NULL &&
+                           a->early_retries < RECOVERY_EARLY_RETRIES &&
+                           !turns_forbid_early_retry(a, max_attempts);
     char destination[ATTEMPT_DESTINATION_MAX];
 
     attempt_destination(a, destination);
@@ -88,7 +90,9 @@ static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_a
         add_delivered(out, a);
         jsonbuild_text(out, "reason", REVIEW_CONTRADICTION);
     } else {
-        add_unfinished(out, a, reason != NULL ? "dead" : "failed", attempt_backoff(a));
+        add_unfinished(out, a, reason != NULL ? "dead" : "failed",
+                       conf_sink_takes_turns(a->sink) ? turns_backoff(a, max_attempts)
+                                                      : attempt_backoff(a));
         jsonbuild_text(out, "reason", reason);
     }
 }
@@ -100,6 +104,7 @@ static void add_attempt(struct jsonbuild root, const struct attempt *a,
 
     jsonbuild_text(out, "token", a->message.token);
     jsonbuild_number(out, "id", a->row);
+    add_flag(out, "takes_turns", conf_sink_takes_turns(a->sink));
     if (a->state == ATTEMPT_RUNNING)
         add_unfinished(out, a, "running", policy->lease_seconds);
     else if (a->state == ATTEMPT_RETURNED)
@@ -137,11 +142,12 @@ static bool write_results(struct buf *json, const char *sql, const struct outbox
     return any;
 }
 
-static void note_recorded(struct db *db, struct attempt *list, const struct db_rows *rows)
+static void note_recorded(struct db *db, const struct outbox_policy *policy, struct attempt *list,
+                          const struct db_rows *rows)
 {
     enum { TOKENS, SIGNS };
 
-    recovery_signs(db, db_value(rows, 0, SIGNS));
+    recovery_signs(db, policy, list, db_value(rows, 0, SIGNS));
     for (struct attempt *a = list; a != NULL; a = a->next) {
         const char *held = attempt_awaits_record(a)
                                ? jsontext_member(db_value(rows, 0, TOKENS), a->message.token)
@@ -169,7 +175,7 @@ static enum status record_batch(struct db *db, const struct outbox_policy *polic
         if (write_results(&json[i], sql[i], policy, list, only))
             statements[count++] = (struct db_statement){sql[i], &params[i]};
         BIND(&params[i], record, .results = JSON(json[i].data),
-             .long_backoff = INT(RECOVERY_LONG_BACKOFF));
+             .long_backoff = INT(ATTEMPT_LONG_BACKOFF));
         if (buf_failed(&json[i]))
             status = ST_NOMEM;
     }
@@ -177,7 +183,7 @@ static enum status record_batch(struct db *db, const struct outbox_policy *polic
         status = db_batch(db, &sink_queue_limits, statements, count, rows);
     for (int i = 0; i < KINDS; i++) {
         if (rows[i] != NULL)
-            note_recorded(db, list, rows[i]);
+            note_recorded(db, policy, list, rows[i]);
         db_rows_free(rows[i]);
         buf_release(&json[i]);
     }

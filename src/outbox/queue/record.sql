@@ -13,7 +13,7 @@
 --   returned (it was never started) or running (its lease is renewed).
 WITH given AS (
   SELECT * FROM jsonb_to_recordset($results) AS r (
-    token bigint, id bigint, outcome text,
+    token bigint, id bigint, outcome text, takes_turns boolean,
     -- For recovery.h: where it was delivered, or whose recovery makes it due again.
     destination text,
     -- For a finished delivery: what hookonce_queue_finish stores in its message.
@@ -52,7 +52,7 @@ SELECT key FROM (SELECT array_agg(id) AS ids, sink, outcome, jsonb_object_agg(id
 -- include: record_still_leased
 SELECT
   -- include: record_tokens
-  , (SELECT string_agg(destination, ' ') FROM (SELECT DISTINCT destination FROM ours) AS signs WHERE (
+  , (SELECT string_agg(destination, ' ') FROM (SELECT DISTINCT destination, takes_turns FROM ours) AS signs WHERE (
        -- include: recovery_waiting
        LIMIT 1) IS NOT NULL),
     (SELECT hookonce_queue_settle(array_agg(key), with_latest => (SELECT count(latest) > 0 FROM ours)) FROM (
@@ -66,18 +66,19 @@ SELECT
   SELECT * FROM ours WHERE outcome IN ('failed', 'dead', 'returned', 'running')
 ), kept AS (
   UPDATE hookonce_queue
-     SET (state, lease_token, attempts, available_at, first_sent_at, last_error, failed_attempt, unconfirmed_at, outage) = (
+     SET (state, lease_token, attempts, available_at, first_sent_at, last_error, failed_attempt, unconfirmed_at, outage, turn_ends_at) = (
          SELECT CASE WHEN outcome = 'running' THEN 'sending' WHEN outcome = 'dead' THEN 'dead'
                      WHEN outcome = 'returned' AND attempts = 1 THEN 'pending' ELSE 'retrying' END,
                 CASE WHEN outcome = 'running' THEN token END, attempts - (outcome = 'returned')::integer,
-                -- An untried delivery that was never started keeps its place.
-                CASE WHEN outcome = 'returned' AND attempts = 1 THEN least(waiting_since, now()) ELSE now() + make_interval(secs => wait) END,
+                -- An untried delivery that was never started keeps its place. So does a retry that had the turn.
+                CASE WHEN outcome = 'returned' AND (attempts = 1 OR takes_turns) THEN least(waiting_since, now())
+                     ELSE now() + make_interval(secs => wait) END,
                 CASE WHEN seen THEN first_sent_at END,
                 CASE WHEN adds_to_error THEN concat_ws('; ', last_error, error) ELSE coalesce(error, last_error) END,
                 CASE WHEN error IS NULL THEN failed_attempt WHEN failed_itself THEN attempts END,
                 nullif(ARRAY(SELECT at FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at
                              UNION ALL SELECT now() WHERE unconfirmed), '{}'),
-                destination
+                destination, CASE WHEN outcome = 'running' THEN turn_ends_at END
            FROM unfinished WHERE token = lease_token)
    WHERE message_id = ANY (ARRAY(SELECT id FROM unfinished)) AND lease_token = ANY (ARRAY(SELECT token FROM unfinished))
   RETURNING order_key, state

@@ -1,11 +1,12 @@
 #include "recovery.h"
 
 #include "common/clock.h"
+#include "common/jsonbuild.h"
 #include "common/log.h"
 #include "outbox/queue/recovery.sql.h"
 #include "sink_queue.h"
+#include "turns.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum { PROBES_MAX = 100 }; /* at a time; among more destinations, they take turns */
@@ -17,30 +18,56 @@ static void report(const struct db *db, enum status status)
                 status_text(status), db_error(db));
 }
 
-static void act_on_sign(struct db *db, const char *destination)
+static void act_on_sign(struct db *db, const struct outbox_policy *policy,
+                        const struct attempt *sign)
 {
+    char destination[ATTEMPT_DESTINATION_MAX];
     int count = 0;
 
-    report(db, sink_queue_repeat(db,
-                                 SQL(recovery_bring_forward, .destination = TEXT(destination),
-                                     .most = INT(SINK_QUEUE_BATCH),
-                                     .long_backoff = INT(RECOVERY_LONG_BACKOFF)),
-                                 &count));
+    attempt_destination(sign, destination);
+    if (conf_sink_takes_turns(sign->sink))
+        report(db, turns_restore_places(db, destination, outbox_max_attempts(policy, sign->sink),
+                                        sign->message.probe, &count));
+    else
+        report(db, sink_queue_repeat(db,
+                                     SQL(recovery_bring_forward, .destination = TEXT(destination),
+                                         .most = INT(SINK_QUEUE_BATCH),
+                                         .long_backoff = INT(ATTEMPT_LONG_BACKOFF)),
+                                     &count));
     if (count > 0)
         log_say("%s may have recovered: %d retries are due now", destination, count);
 }
 
-void recovery_signs(struct db *db, const char *destinations)
+static const struct attempt *find_attempt(const struct attempt *list, const char *destination,
+                                          size_t len)
 {
-    char destination[ATTEMPT_DESTINATION_MAX];
+    char name[ATTEMPT_DESTINATION_MAX];
 
+    for (const struct attempt *a = list; a != NULL; a = a->next) {
+        attempt_destination(a, name);
+        if (!a->message.probe && strlen(name) == len && memcmp(name, destination, len) == 0)
+            return a;
+    }
+    return NULL;
+}
+
+void recovery_signs(struct db *db, const struct outbox_policy *policy,
+                    const struct attempt *attempts, const char *destinations)
+{
     for (const char *at = destinations; at != NULL && *at != '\0'; at += strspn(at, " ")) {
         size_t len = strcspn(at, " ");
+        const struct attempt *sign = find_attempt(attempts, at, len);
 
-        snprintf(destination, sizeof(destination), "%.*s", (int)len, at);
-        act_on_sign(db, destination);
+        if (sign != NULL)
+            act_on_sign(db, policy, sign);
         at += len;
     }
+}
+
+bool recovery_wants_probe(const struct attempt *a)
+{
+    return !a->message.probe && attempt_has_failed(a) &&
+           (turns_probes_first(a->sink) || attempt_backoff(a) > ATTEMPT_LONG_BACKOFF);
 }
 
 struct attempt *recovery_probes(struct db *db, const struct conf *conf)
@@ -49,19 +76,20 @@ struct attempt *recovery_probes(struct db *db, const struct conf *conf)
     struct attempt *list = NULL;
     struct db_rows *rows = NULL;
     struct buf sinks;
+    const struct jsonbuild root = jsonbuild_new_object(&sinks);
 
-    buf_init(&sinks, INT32_MAX);
     for (int i = 0; i < conf->sink_count; i++) {
         if (conf->sinks[i].type == SINK_HTTP && conf_sink_is_usable(&conf->sinks[i]))
-            buf_format(&sinks, "%s%s", sinks.len > 0 ? " " : "", conf->sinks[i].name);
+            jsonbuild_bool(root, conf->sinks[i].name, turns_probes_first(&conf->sinks[i]));
     }
     db_until(db, clock_ms() + SINK_QUEUE_MS);
-    if (sinks.len > 0 && !buf_failed(&sinks))
-        report(db, sink_queue_query(db,
-                                    SQL(recovery_take_probes, .sinks = TEXT(sinks.data),
-                                        .most = INT(PROBES_MAX),
-                                        .long_backoff = INT(RECOVERY_LONG_BACKOFF)),
-                                    &rows));
+    if (sinks.len > strlen("{}") && !buf_failed(&sinks))
+        report(db,
+               sink_queue_query(db,
+                                SQL(recovery_take_probes, .sinks = JSON(sinks.data),
+                                    .wait_ms = INT(TURNS_PROBE_WAIT_MS), .most = INT(PROBES_MAX),
+                                    .long_backoff = INT(ATTEMPT_LONG_BACKOFF)),
+                                &rows));
     for (int row = 0; rows != NULL && row < db_rows_count(rows); row++)
         list = attempt_add_probe(list, conf_sink(conf, db_value(rows, row, SINK)),
                                  db_value(rows, row, TENANT));
@@ -70,10 +98,12 @@ struct attempt *recovery_probes(struct db *db, const struct conf *conf)
     return list;
 }
 
-void recovery_note_probe(struct db *db, const struct attempt *probe)
+void recovery_note_probe(struct db *db, const struct outbox_policy *policy,
+                         const struct attempt *probe)
 {
     char destination[ATTEMPT_DESTINATION_MAX];
     int status = probe->result.status, changed = 0;
+    bool is_sign;
 
     attempt_destination(probe, destination);
     db_until(db, clock_ms() + SINK_QUEUE_MS);
@@ -81,6 +111,8 @@ void recovery_note_probe(struct db *db, const struct attempt *probe)
                                 SQL(recovery_store_probe, .sink = TEXT(destination),
                                     .route = INT(probe->sink->route), .status = INT(status)),
                                 &changed));
-    if (changed > 0 && status > 0 && status < 500)
-        act_on_sign(db, destination);
+    is_sign = changed > 0 && status > 0 && status < 500;
+    if (is_sign)
+        act_on_sign(db, policy, probe);
+    report(db, turns_end_probe(db, probe, is_sign));
 }

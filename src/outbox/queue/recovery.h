@@ -4,23 +4,28 @@
  *
  * A sign is a successful delivery, or a probe with a status below 500 after the status or the URL
  * has changed. The probe (route_url_probe) is sent once a minute while a long backoff lasts.
+ * turns.h adds to this rule for a sink with concurrency = 1.
  * This module changes only when deliveries are due, so its failures are logged and cost only time.
  * It sets the deadline of db. */
 #ifndef HOOKONCE_OUTBOX_RECOVERY_H
 #define HOOKONCE_OUTBOX_RECOVERY_H
 
 #include "outbox/attempt.h"
+#include "outbox/dispatch.h"
 
 #define RECOVERY_EARLY_RETRIES 5
-#define RECOVERY_LONG_BACKOFF  60 /* seconds */
 
 /* Acts on a sign of recovery at each destination, SINK or SINK/TENANT, of a space-separated list,
- * which may be NULL. */
-void recovery_signs(struct db *db, const char *destinations);
+ * which may be NULL. Each is the destination of one of the attempts. */
+void recovery_signs(struct db *db, const struct outbox_policy *policy,
+                    const struct attempt *attempts, const char *destinations);
 
+/* Returns whether the result of an attempt calls for a probe. */
+bool recovery_wants_probe(const struct attempt *a) MUST_CHECK;
 /* Returns a list of the probes that are due, as claimed attempts. No other dispatcher gets them. */
 struct attempt *recovery_probes(struct db *db, const struct conf *conf) MUST_CHECK;
 /* Stores the status of a probe that has ended, and acts on a sign. */
-void recovery_note_probe(struct db *db, const struct attempt *probe);
+void recovery_note_probe(struct db *db, const struct outbox_policy *policy,
+                         const struct attempt *probe);
 
 #endif

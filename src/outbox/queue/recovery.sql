@@ -1,26 +1,29 @@
 -- hookonce_queue.outage names the destination whose recovery would make a failed delivery due. record.sql sets it, unless
 -- the delivery has had all its early retries. The notes at the top of sink_queue.sql apply here too.
--- import: outbox/queue/sink_queue.sql
+-- import: outbox/queue/turns.sql
 -- import: outbox/sink/route.sql
 
 -- part: recovery_waiting
--- The deliveries that a sign at "destination" brings forward. One that is due within $long_backoff seconds spends no early retry.
+-- The deliveries that a sign at "destination" brings forward. One that is due within $long_backoff seconds spends no early retry,
+-- unless "takes_turns" is true.
 SELECT ctid FROM hookonce_queue
- WHERE outage = destination AND available_at > now() + make_interval(secs => $long_backoff) AND lease_token IS NULL
+ WHERE outage = destination AND lease_token IS NULL
+   AND available_at > CASE WHEN takes_turns THEN '-infinity' ELSE now() + make_interval(secs => $long_backoff) END
 
 -- name: recovery_bring_forward
 -- Returns how many were made due.
 WITH early AS (
   UPDATE hookonce_queue SET available_at = now(), early_retries = early_retries + 1
-   WHERE ctid = ANY (ARRAY(SELECT waiting.* FROM (SELECT $destination) AS sign (destination), LATERAL (
+   WHERE ctid = ANY (ARRAY(SELECT waiting.* FROM (SELECT $destination, false) AS sign (destination, takes_turns), LATERAL (
                              -- include: recovery_waiting
                              LIMIT $most FOR NO KEY UPDATE SKIP LOCKED) AS waiting))
   RETURNING 1)
 SELECT count(*) FROM early
 
 -- name: recovery_take_probes
--- Returns the sink and the tenant of the destinations to probe now, among those of the space-separated $sinks. 50 seconds
--- let each run of a cron job take its turn. failing finds each destination with one index look-up.
+-- Returns the sink and the tenant of the destinations to probe now, among those of $sinks, {sink: whether it probes first}.
+-- A sink that probes first (turns.h) gets no probe during an attempt, whose delivery would miss the sign. For the others,
+-- 50 seconds let each run of a cron job take its turn. failing finds each destination with one index look-up.
 -- The status of a destination that no longer fails is forgotten, or the first probe of its next outage could be a sign.
 WITH RECURSIVE failing (destination) AS (
   SELECT ''
@@ -32,15 +35,21 @@ WITH RECURSIVE failing (destination) AS (
    WHERE name = ANY (ARRAY(SELECT name FROM hookonce_sinks WHERE probe_status IS NOT NULL AND name NOT IN (TABLE failing)
                               FOR NO KEY UPDATE SKIP LOCKED))
 )
-INSERT INTO hookonce_sinks AS s (name, probed_at)
-SELECT name, now() FROM failing, concat(destination) AS name
- WHERE split_part(name, '/', 1) = ANY (string_to_array($sinks, ' ')) AND NOT ARRAY[name, split_part(name, '/', 1)] && ARRAY(
+INSERT INTO hookonce_sinks AS s (name, probed_at, probe_awaited_until)
+SELECT name, now(), CASE WHEN takes_turns THEN now() + $wait_ms * interval '1 millisecond' END
+  FROM failing, concat(destination) AS name, LATERAL (SELECT ($sinks ->> name)::boolean IS TRUE) AS given (takes_turns)
+ WHERE $sinks ? split_part(name, '/', 1) AND NOT ARRAY[name, split_part(name, '/', 1)] && ARRAY(
          -- include: sink_queue_held
        ) AND (
          -- include: recovery_waiting
-         LIMIT 1) IS NOT NULL
- ORDER BY (SELECT probed_at FROM hookonce_sinks WHERE name = destination) NULLS FIRST, name LIMIT $most
-    ON CONFLICT (name) DO UPDATE SET probed_at = now() WHERE s.probed_at IS NULL OR s.probed_at <= now() - interval '50 seconds'
+         LIMIT 1) IS NOT NULL AND (SELECT taken FROM (
+         -- include: turns_leases
+       ) AS leases WHERE takes_turns) IS NOT TRUE
+ ORDER BY takes_turns DESC, (SELECT probed_at FROM hookonce_sinks WHERE name = destination) NULLS FIRST, name LIMIT $most
+    ON CONFLICT (name) DO UPDATE SET probed_at = now(), probe_awaited_until = excluded.probe_awaited_until
+ WHERE CASE WHEN excluded.probe_awaited_until IS NOT NULL THEN
+         -- include: turns_may_probe
+       ELSE s.probed_at IS NULL OR s.probed_at <= now() - interval '50 seconds' END
 RETURNING split_part(name, '/', 1), split_part(name, '/', 2)
 
 -- name: recovery_store_probe

@@ -199,6 +199,18 @@ static int claim_size(struct sink_scheduler *scheduler, int limit, int64_t now)
     return claims_in_advance(scheduler, now) ? limit : (int)lesser(startable, limit);
 }
 
+static void choose_order(const struct sink_scheduler *scheduler, struct sink_demand *demand,
+                         int64_t now)
+{
+    demand->newest = demand->of_tier[TIER_UNTRIED] > 0 &&
+                     (is_saturated(scheduler, now) ||
+                      (gap_ms(&scheduler->tiers[TIER_UNTRIED]) > 0 && scheduler->newest_next));
+    if (scheduler->retries == 0 && now >= scheduler->retries_turn) {
+        demand->order[0] = TIER_RETRIES;
+        demand->order[1] = TIER_UNTRIED;
+    }
+}
+
 struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int limit)
 {
     struct sink_demand demand = {.order = {TIER_UNTRIED, TIER_RETRIES}};
@@ -212,13 +224,8 @@ struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int li
     demand.of_tier[TIER_UNTRIED] = tier_wants(&scheduler->tiers[TIER_UNTRIED], most, now);
     demand.of_tier[TIER_RETRIES] = tier_wants(&scheduler->tiers[TIER_RETRIES],
                                               (int)lesser(most, room_for_retries(scheduler)), now);
-    demand.newest = demand.of_tier[TIER_UNTRIED] > 0 && !conf_sink_takes_turns(scheduler->sink) &&
-                    (is_saturated(scheduler, now) ||
-                     (gap_ms(&scheduler->tiers[TIER_UNTRIED]) > 0 && scheduler->newest_next));
-    if (scheduler->retries == 0 && now >= scheduler->retries_turn) {
-        demand.order[0] = TIER_RETRIES;
-        demand.order[1] = TIER_UNTRIED;
-    }
+    if (!conf_sink_takes_turns(scheduler->sink))
+        choose_order(scheduler, &demand, now);
     demand.most = (int)lesser(demand.newest ? 1 : most,
                               demand.of_tier[TIER_UNTRIED] + demand.of_tier[TIER_RETRIES]);
     return demand;
@@ -239,9 +246,9 @@ void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_
     }
 }
 
-void sink_scheduler_await_turn(struct sink_scheduler *scheduler)
+void sink_scheduler_await_turn(struct sink_scheduler *scheduler, int ms)
 {
-    scheduler->turn_poll = clock_ms() + QUEUE_POLL_MS;
+    scheduler->turn_poll = clock_ms() + ms;
 }
 
 void sink_scheduler_notify(struct sink_scheduler *scheduler)

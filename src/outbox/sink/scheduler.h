@@ -6,7 +6,7 @@
  * - A request that hangs while later ones succeed gives up its slot.
  * - After a run of failures that suggest an outage, attempts are spaced out, and alternate ones
  *   take the newest message, in case the run was one of bad messages. Any success ends that.
- * A sink that takes turns (conf_sink_takes_turns) always gets its oldest untried message. */
+ * For a sink that takes turns, this sets only the pace: queue/turns.h chooses the message. */
 #ifndef HOOKONCE_OUTBOX_SINK_SCHEDULER_H
 #define HOOKONCE_OUTBOX_SINK_SCHEDULER_H
 
@@ -74,8 +74,9 @@ struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int li
 /* Notes a claim, and whether it got less than it wanted. */
 void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_demand *demand,
                             bool exhausted);
-/* Notes instead that a claim got nothing, because another attempt has the sink's turn. */
-void sink_scheduler_await_turn(struct sink_scheduler *scheduler);
+/* Notes instead that a claim got nothing, because it must wait for the sink's turn. The next
+ * claim follows after ms. */
+void sink_scheduler_await_turn(struct sink_scheduler *scheduler, int ms);
 /* Notes that messages may have become due. */
 void sink_scheduler_notify(struct sink_scheduler *scheduler);
 

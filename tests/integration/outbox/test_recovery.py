@@ -17,11 +17,12 @@ def responding(answer):
 
 
 class Recovery(Dispatch):
-    def begin(self, messages, answer, probe_answer=405):
+    def begin(self, messages, answer, probe_answer=405, concurrency=1):
         self.db.empty("outbox", "hookonce_sinks")
         self.app = self.receiver()
         self.respond(answer, probe_answer)
-        self.configure(crm=self.http(self.app, "concurrency = 1", "idempotency_window = 30d", "header = X-Token: t0ken", "header = Host: crm.example"))
+        self.configure(crm=self.http(self.app, "concurrency = %d" % concurrency, "idempotency_window = 30d",
+                                     "header = X-Token: t0ken", "header = Host: crm.example"))
         self.add(*range(messages))
 
     def add(self, *numbers):
@@ -85,7 +86,7 @@ class Recovery(Dispatch):
     @hook.slow
     def test_first_probe_follows_the_first_long_backoff(self):
         """It is no sign, even if the events get no response. It also replaces the status from before this outage."""
-        self.begin(1, 502)
+        self.begin(1, 502, concurrency=2)
         self.assertEqual((set(self.cron() + self.cron()), self.app.probes), ({0}, []))
         self.db.set_deliveries("attempts = 12")
         self.assertEqual((self.cron(HOUR), len(self.app.probes)), ([0], 1))
@@ -116,8 +117,12 @@ class Recovery(Dispatch):
 
     @hook.slow
     def test_bad_message_has_five_early_retries(self):
+        for concurrency in 1, 2:
+            self.assertFiveEarlyRetries(concurrency)
+
+    def assertFiveEarlyRetries(self, concurrency):
         """They count as attempts, and leave the backoff at 2^9 seconds. An operator's retry gives it five more."""
-        self.begin(1, lambda request: 500 if number(request) == 0 else 200)
+        self.begin(1, lambda request: 500 if number(request) == 0 else 200, concurrency=concurrency)
         self.fail_for_hours(8)
         runs = []
         for n in range(1, 8):
@@ -132,7 +137,7 @@ class Recovery(Dispatch):
 
     @hook.slow
     def test_message_that_is_due_soon_spends_nothing(self):
-        self.begin(1, lambda request: 500 if number(request) == 0 else 200)
+        self.begin(1, lambda request: 500 if number(request) == 0 else 200, concurrency=2)
         self.fail_for_hours()
         self.db.sql("UPDATE hookonce_queue SET available_at = now() + interval '1 minute'")
         self.add(1)
@@ -159,7 +164,7 @@ class Recovery(Dispatch):
 
     @hook.slow
     def test_one_probe_a_minute_and_only_while_retries_wait(self):
-        self.begin(2, 502, 502)
+        self.begin(2, 502, 502, concurrency=2)
         self.fail_for_hours()
         self.app.probes.clear()
         self.cron(MINUTE, "--jobs", "3")

@@ -6,6 +6,8 @@ import time
 import hook
 import pooler
 from dispatch_case import Dispatch, put
+from queue_statements import statement
+from simulated_time import HOUR, MINUTE, age
 
 
 class Turns(Dispatch):
@@ -89,18 +91,35 @@ class Turns(Dispatch):
         self.assertEqual((holder.wait(hook.PATIENCE), waiter.wait(hook.PATIENCE)), (0, 0))
         self.assertEqual((self.order, self.overlaps), (["a", "b", "c", "sign"], 0))
 
-    def test_killed_process_frees_the_turn_with_its_lease(self):
+    def test_killed_process_frees_the_turn_with_its_timeout(self):
         self.backlog("ab", "concurrency = 1")
-        self.start_holder().kill()
+        self.start_holder("--lease", "1h").kill()
         self.gate.set()
         commits = "SELECT xact_commit FROM pg_stat_database WHERE datname = current_database()"
         before = int(self.db.one(commits))
         self.drain("--max-time", "2s")
         self.assertEqual(self.order, ["a"])
         self.assertLess(int(self.db.one(commits)) - before, 200, "the drain spins")
-        self.db.sql("UPDATE hookonce_queue SET available_at = now() + interval '1 s' WHERE state = 'sending'")
+        age(self.db, 3 * MINUTE + 2)
         self.drain()
-        self.assertEqual((sorted(self.order), self.published()), (["a", "a", "b"], 2))
+        self.assertEqual(self.order, ["a", "b"], "the killed attempt keeps its lease")
+        age(self.db, HOUR)
+        self.drain()
+        self.assertEqual((self.order, self.published()), (["a", "b", "a"], 2))
+
+    @hook.long
+    def test_late_routing_makes_no_claim_skip_a_message(self):
+        """A second dispatcher had found the first message unrouted too."""
+        self.backlog("ab", "concurrency = 1")
+        self.hookonce("outbox", "pause", "crm")
+        self.drain()
+        self.hookonce("outbox", "resume", "crm")
+        self.gate.set()
+        rival = hook.postgres.Session(self.db.url)
+        self.addCleanup(rival.close)
+        rival.run("BEGIN;" + statement("routing_enqueue", kinds=[{"ids": [1], "sinks": ["crm"]}], hash=1, forwards={"crm": ""}, withheld="x"))
+        self.drain()
+        self.assertEqual(self.order, ["a", "b"])
 
     def test_drain_does_not_wait_if_nothing_else_is_due(self):
         self.backlog("a", "concurrency = 1", "event_type = A")

@@ -47,7 +47,7 @@ class Plain:
 
     def __init__(self, history, sink, tenant, policy, delay=0):
         self.history, self.sink, self.tenant, self.name = history, sink, tenant, "/".join(filter(None, (sink, tenant)))
-        self.model, self.schedule, self.run = Model(policy), Schedule(history.max_attempts, delay), None
+        self.model, self.schedule, self.run = Model(policy), Schedule(history.max_attempts, delay, history.takes_turns), None
         self.applied, self.requests, self.unconfirmed = [], collections.Counter(), collections.Counter()
         self.outage, self.failures = None, {}  # by event: an iterator of the errors that it gets
         self.delayed_until, self.ever_named = {}, set()

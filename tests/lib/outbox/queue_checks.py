@@ -4,12 +4,12 @@ import re
 
 import queue_site
 from queue_application import Plain
-from queue_schedule import DELIVERED, LEASE, REFUSED, Attempt
+from queue_schedule import DELIVERED, LEASE, REFUSED, TURN, Attempt
 
 DEFAULT_MAX_ATTEMPTS = 100
 DRAIN_SECONDS = 20
 PACED_FAILURES = 40  # after so many at a sink, the pacing of a dead receiver may end a drain or throttle a tenant
-LEASED = "state = 'sending' AND available_at > now()"  # a condition on hookonce_queue
+HAS_TURN = "state = 'sending' AND least(available_at, turn_ends_at) > now()"  # a condition on hookonce_queue
 FINISHED = ("processed", "ignored")  # states in the view hookonce_forwards
 FAILED_ATTEMPT = re.compile(r"sink=(\w+) outcome=(?:failed|rests) message=\S*?(evt_\d+_\w)")
 
@@ -113,7 +113,7 @@ class CheckedSite(queue_site.Site):
 
     def ready(self, app):
         """The events that nothing but their schedule keeps from being sent to this application."""
-        turn_is_taken = self.takes_turns and (app.run.began < self.leased_until or app.sink == self.hanging_sink)
+        turn_is_taken = self.takes_turns and (app.run.began < self.leased_until - LEASE + TURN or app.sink == self.hanging_sink)
         if not app.schedule.is_open(app.run) or turn_is_taken:
             return []
         return [event for event in app.unfinished
@@ -128,7 +128,7 @@ class CheckedSite(queue_site.Site):
             self.route_messages()
         if app is not self.app_of(app.sink, event) or not self.takes(app, event) and event not in app.unfiltered:
             app.report(["%r is sent, although this destination does not take it" % (event,)])
-        if self.takes_turns and self.db.count("hookonce_queue", "sink = '%s' AND %s" % (app.sink, LEASED)) > 1:
+        if self.takes_turns and self.db.count("hookonce_queue", "sink = '%s' AND %s" % (app.sink, HAS_TURN)) > 1:
             app.report(["%r is sent while another attempt has the turn" % (event,)])
         response = app.choose(event, self.flaky)
         self.note("    %s gets %r: commits %s, responds %s, echo %s%s" % (
@@ -200,7 +200,7 @@ class CheckedSite(queue_site.Site):
 
     def dispatch(self, command="dispatch", cut_short=False, **more):
         """A drain would spend all its time waiting for a turn that a killed dispatcher has, so it then gets little."""
-        waits = self.takes_turns and self.db.count("hookonce_queue", LEASED) > 0
+        waits = self.takes_turns and self.db.count("hookonce_queue", HAS_TURN) > 0
         with self.dispatching(command, "--drain", "--max-time", "%ds" % (2 if waits else DRAIN_SECONDS), cut_short=cut_short or waits, **more):
             pass
 

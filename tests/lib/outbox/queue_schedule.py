@@ -4,6 +4,9 @@ Every message keeps its own backoff, and nothing postpones it. A sign of recover
 at most five times each. A sign is a delivered message, or a probe whose status has changed to one below 500 during this
 outage. An unconfirmed success has the longest backoff at once.
 
+With concurrency = 1, the backoff has no jitter, a message's first two signs also cut a short backoff, and a probe may go out every
+second. The last attempt makes up for the early retries.
+
 Jitter, crashes and the order of concurrent results cannot be seen from outside. So the model keeps every state that a delivery
 can be in, and drops those that contradict what happens. It reports a fault when none is left."""
 import collections
@@ -12,7 +15,10 @@ from math import inf
 from simulated_time import HOUR, MINUTE
 
 RECOVERIES_MAX = 5
+PLACES = 2
+FEW_ATTEMPTS = 12
 LEASE = 250
+TURN = 3 * MINUTE + 5  # after the timeout of the sinks
 PROBE_GAP_MIN = 45  # "about once a minute"
 REFUSED = 599  # stands for the status of a refused connection
 
@@ -45,8 +51,8 @@ def can_recover(state):
 class Schedule:
     """What the inbox knows, so a restore of the inbox restores this too."""
 
-    def __init__(self, max_attempts, delay):
-        self.max_attempts, self.delay = max_attempts, delay
+    def __init__(self, max_attempts, delay, takes_turns):
+        self.max_attempts, self.delay, self.takes_turns = max_attempts, delay, takes_turns
         self.states = {}  # by event
         self.paused = False
         self.held_until = self.free_from = 0  # after a 410, a 429 or a Retry-After; between the two, either may be true
@@ -92,6 +98,12 @@ class Schedule:
     def awaits_sign(self, event, time):
         return all(can_recover(state) and state.earliest > time + MINUTE for state in self.states[event])
 
+    def prolongs_outage(self, event: object, run: Run) -> bool:
+        return self.awaits_sign(event, run.ended) if self.takes_turns else all(map(can_recover, self.states[event]))
+
+    def has_place(self, state: State) -> bool:
+        return self.takes_turns and can_recover(state) and state.recoveries < PLACES
+
     def owes_probe(self, run, ready, time):
         return run.began >= self.probed_at + MINUTE and any(self.awaits_sign(event, time) for event in ready)
 
@@ -105,7 +117,7 @@ class Schedule:
         untried = [event for event in ready if event not in run.attempts]
         yield from self.faults_of_holds(run)
         yield from self.faults_of_probes(run)
-        if not any(all(map(can_recover, self.states[event])) for event in self.states if event not in run.attempts):
+        if not any(self.prolongs_outage(event, run) for event in self.states if event not in run.attempts):
             self.probe_statuses |= {None}  # the outage may have seemed to be over
         signs, surely = self.signs(run, untried)
         for event in self.states:
@@ -130,7 +142,7 @@ class Schedule:
             self.free_from = max(self.free_from, run.ended + LEASE)
 
     def faults_of_probes(self, run):
-        if len(run.probes) > 1 + (run.ended - run.began) // PROBE_GAP_MIN:
+        if len(run.probes) > 1 + (run.ended - run.began) // (1 if self.takes_turns else PROBE_GAP_MIN):
             yield "it is probed %d times within %d s" % (len(run.probes), run.ended - run.began)
         if run.probes and not run.attempts and all(states == {DELIVERED} for states in self.states.values()):
             yield "it is probed, although no retry waits"
@@ -165,11 +177,15 @@ class Schedule:
             return "is sent again after %s" % ("it was delivered" if states == {DELIVERED} else "its last permitted attempt")
         return "is sent %d s too soon, after %d attempts and %d recoveries" % (first.earliest - attempt.last, first.attempts, first.recoveries)
 
-    @staticmethod
-    def with_signs(options, run):
-        """An option is a state, with the number of signs that it has not used. A message that is due within a minute uses none."""
+    def may_be_moved(self, state: State, run: Run) -> bool:
+        if self.has_place(state) and (state.earliest <= run.ended or state.attempts + 1 < self.max_attempts):
+            return True
+        return can_recover(state) and state.latest > run.began + MINUTE
+
+    def with_signs(self, options, run):
+        """An option is a state, with the number of signs that it has not used."""
         return options | {(State(state.attempts, state.recoveries + 1, 0, run.ended, False), left - 1)
-                          for state, left in options if left and can_recover(state) and state.latest > run.began + MINUTE}
+                          for state, left in options if left and self.may_be_moved(state, run)}
 
     def after(self, state, attempt, run):
         """The states that can follow an attempt."""
@@ -182,10 +198,12 @@ class Schedule:
         if attempts >= self.max_attempts or attempt.result == "unconfirmed":
             yield DEAD
         if attempts < self.max_attempts:
-            backoff = HOUR if attempt.result == "unconfirmed" else min(HOUR, 2 ** (attempts - state.recoveries))
+            missing = state.recoveries if self.takes_turns and attempts + 1 == self.max_attempts else 0
+            backoff = sum(HOUR if attempt.result == "unconfirmed" else min(HOUR, 2 ** (attempts - state.recoveries + n)) for n in range(missing + 1))
+            low, high = (0.75, 0.75) if self.takes_turns else (0.5, 1)
             least = MINUTE if attempt.status == 410 else attempt.retry_after
-            yield State(attempts, state.recoveries, attempt.first + max(backoff / 2, least), run.ended + max(backoff, least),
-                        True)  # a sign moves it even after a Retry-After, which holds its destination
+            yield State(attempts, state.recoveries, attempt.first + max(backoff * low, least), run.ended + max(backoff * high, least),
+                        not missing)  # a sign moves it even after a Retry-After, which holds its destination
 
     def leased(self, state, run):
         """The attempt was counted, and has no result."""
@@ -200,5 +218,7 @@ class Schedule:
 
     def bring_forward(self, event, time):
         """with_signs has added the states that were moved. The others were due by this time anyway."""
+        if self.max_attempts > FEW_ATTEMPTS:
+            self.states[event] = {s for s in self.states[event] if not self.has_place(s) or s.attempts + 1 == self.max_attempts}
         self.states[event] = {state._replace(earliest=min(state.earliest, time), latest=min(state.latest, time)) if can_recover(state) else state
                               for state in self.states[event]}

@@ -1,0 +1,178 @@
+#include "turns.h"
+
+#include "common/clock.h"
+#include "outbox/queue/turns.sql.h"
+#include "postgres/queue.h"
+#include "sink_queue.h"
+
+#include <string.h>
+
+enum {
+    /* One place may be lost to a false sign. More would let bad events delay other retries. */
+    PLACES = 2,
+    /* A turn lasts this much longer than the timeout, for the time between claim and request. */
+    TURN_SLACK_MS = 5000,
+    YIELD_FACTOR = 4,
+    /* Attempts that follow each other this closely share the probe of a route that is down. A
+     * drain's gaps are shorter, so it is not slowed down to the rate of the probes. */
+    SERIES_MS = 300,
+    /* Long enough for a probe and the next claim, however slow the route and the database are. */
+    OWN_PROBE_MS = 15000,
+    /* With no more attempts than this, the last one comes too soon to make up for a run of cron. */
+    FEW_ATTEMPTS = 12,
+};
+
+#define MEAN_JITTER 0.75
+
+/* Claims */
+
+bool turns_probes_first(const struct conf_sink *sink)
+{
+    return conf_sink_takes_turns(sink) && sink->type == SINK_HTTP &&
+           strstr(sink->policy.url, CONF_TENANT_PART) == NULL;
+}
+
+void turns_add_options(const struct turns *t, const struct conf_sink *sink, bool spaced,
+                       struct jsonbuild options)
+{
+    const int64_t now = clock_ms();
+    const struct {
+        const char *name;
+        bool is_set;
+    } flags[] = {{"probes", turns_probes_first(sink)},
+                 {"probed", now < t->probed_until},
+                 {"series", now < t->series_until},
+                 {"backlog", t->busy_since != 0 && now - t->busy_since >= QUEUE_POLL_MS},
+                 {"spaced", spaced}};
+
+    jsonbuild_number(options, "turn_ms", (int64_t)sink->timeout_ms + TURN_SLACK_MS);
+    jsonbuild_number(options, "places", PLACES);
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        if (flags[i].is_set)
+            jsonbuild_bool(options, flags[i].name, true);
+    }
+}
+
+void turns_read(struct turns *t, const struct conf_sink *sink, const struct db_rows *decided)
+{
+    enum { SINK, TURN };
+    static const char *const names[TURN_KINDS] = {
+        [TURN_FREE] = "free",   [TURN_IDLE] = "idle",       [TURN_PROBED] = "probed",
+        [TURN_TAKEN] = "taken", [TURN_PROBING] = "probing", [TURN_NEEDS_PROBE] = "needs_probe"};
+
+    t->turn = TURN_FREE;
+    for (int row = 0; decided != NULL && row < db_rows_count(decided); row++) {
+        for (enum turn turn = 0; turn < TURN_KINDS; turn++) {
+            if (strcmp(db_value(decided, row, SINK), sink->name) == 0 &&
+                strcmp(db_value(decided, row, TURN), names[turn]) == 0)
+                t->turn = turn;
+        }
+    }
+}
+
+bool turns_must_wait(const struct turns *t)
+{
+    return t->turn == TURN_TAKEN || t->turn == TURN_PROBING || t->turn == TURN_NEEDS_PROBE;
+}
+
+/* A probe stays good while the due deliveries cannot be claimed, as when their tenant is paused.
+ * Otherwise a drain would go on probing for them. */
+void turns_note_claim(struct turns *t, bool got)
+{
+    if (got || (t->turn != TURN_PROBING && t->turn != TURN_PROBED))
+        t->probed_until = t->series_until = 0;
+    if (got && t->busy_since == 0)
+        t->busy_since = clock_ms();
+    else if (!got && !turns_must_wait(t))
+        t->busy_since = 0;
+}
+
+void turns_note_probe(struct turns *t)
+{
+    t->probed_until = clock_ms() + OWN_PROBE_MS;
+    if (t->turn == TURN_NEEDS_PROBE)
+        t->turn = TURN_PROBING;
+}
+
+void turns_note_result(struct turns *t)
+{
+    t->series_until = clock_ms() + SERIES_MS;
+}
+
+/* Failures */
+
+/* Each early retry has used up an attempt without its wait. The last wait includes those that are
+ * missing, so the attempts take as long as they would without any sign. */
+double turns_backoff(const struct attempt *a, int max_attempts)
+{
+    int missing = a->number + 1 == max_attempts ? a->early_retries : 0;
+    double seconds = 0;
+
+    for (int doublings = 0; doublings <= missing; doublings++)
+        seconds += MEAN_JITTER * attempt_backoff_limit(a, doublings);
+    return attempt_wait(a, seconds);
+}
+
+bool turns_forbid_early_retry(const struct attempt *a, int max_attempts)
+{
+    return conf_sink_takes_turns(a->sink) && a->number + 1 == max_attempts && a->early_retries > 0;
+}
+
+/* Runs a statement whose effect may be lost in a crash of the database. */
+static enum status store_hint(struct db *db, const char *sql, const struct db_params *params)
+{
+    struct db_rows *rows = NULL;
+    enum status status = sink_queue_read(db, sql, params, &rows);
+
+    db_rows_free(rows);
+    return status;
+}
+
+enum status turns_yield(struct db *db, const struct attempt *a, int gap_ms)
+{
+    int64_t ms = (int64_t)a->ms * YIELD_FACTOR;
+    int least = gap_ms > QUEUE_POLL_MS ? gap_ms : QUEUE_POLL_MS;
+
+    if (!conf_sink_takes_turns(a->sink) || a->number <= 1 || !attempt_has_failed(a))
+        return ST_OK;
+    return store_hint(
+        db, SQL(turns_yield, .sink = TEXT(a->sink->name), .ms = INT(ms > least ? ms : least)));
+}
+
+/* Recovery */
+
+/* A busy route has a success just after every failure. That sign must not use up a few attempts at
+ * once, so it then shortens no short backoff. No sign shortens the one before the last attempt. */
+enum status turns_restore_places(struct db *db, const char *destination, int max_attempts,
+                                 bool from_probe, int *count)
+{
+    enum { READ, MOVED };
+    int hurries_below = from_probe || max_attempts > FEW_ATTEMPTS ? max_attempts - 1 : 0;
+    enum status status = ST_OK;
+
+    for (bool more = true; more;) {
+        struct db_rows *rows = NULL;
+
+        db_until(db, clock_ms() + SINK_QUEUE_MS);
+        status = sink_queue_query(db,
+                                  SQL(turns_restore_places, .destination = TEXT(destination),
+                                      .places = INT(PLACES), .hurries_below = INT(hurries_below),
+                                      .long_backoff = INT(ATTEMPT_LONG_BACKOFF),
+                                      .most = INT(SINK_QUEUE_BATCH)),
+                                  &rows);
+        more = status == ST_OK && db_number(rows, 0, READ) == SINK_QUEUE_BATCH;
+        if (status == ST_OK)
+            *count += (int)db_number(rows, 0, MOVED);
+        db_rows_free(rows);
+    }
+    return status;
+}
+
+/* After a slow probe, attempts may already be waiting for the next one. */
+enum status turns_end_probe(struct db *db, const struct attempt *probe, bool is_sign)
+{
+    if (!turns_probes_first(probe->sink) || (probe->ms >= TURNS_PROBE_WAIT_MS && !is_sign))
+        return ST_OK;
+    return store_hint(
+        db, SQL(turns_end_probe, .sink = TEXT(probe->sink->name), .is_sign = BOOL(is_sign)));
+}

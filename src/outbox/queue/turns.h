@@ -1,0 +1,71 @@
+/* turns.h: the schedule of a sink with concurrency = 1, which gets one attempt at a time from all
+ * processes together. A failed delivery steps out of the line until its retry is due. A sign of
+ * recovery (recovery.h) gives it its old place back, at most twice.
+ * - An attempt has the turn until its result is recorded, or its timeout has passed.
+ * - Due retries go before untried deliveries, which arrived later. The backoff has no jitter.
+ * - While failed deliveries await a sign, a probe precedes the attempt. Otherwise the delivery that
+ *   discovers the repair would overtake them all.
+ * - After a retry has failed, retries yield to untried deliveries for four times as long.
+ * - The last attempt makes up for the time that early retries have saved.
+ * What processes share is in the database; turns.sql decides on it. The caller sets the deadline.
+ */
+#ifndef HOOKONCE_OUTBOX_TURNS_H
+#define HOOKONCE_OUTBOX_TURNS_H
+
+#include "common/jsonbuild.h"
+#include "outbox/attempt.h"
+
+#define TURNS_PROBE_WAIT_MS 2000 /* the longest that an attempt waits for a probe */
+
+/* What turns_decide (turns.sql) has found before a claim. */
+enum turn {
+    TURN_FREE,        /* no delivery awaits a sign; or the sink does not take turns */
+    TURN_IDLE,        /* nothing is due */
+    TURN_PROBED,      /* the last probe is recent enough */
+    TURN_TAKEN,       /* due deliveries wait for another attempt */
+    TURN_PROBING,     /* they wait for a probe to end, or to be allowed */
+    TURN_NEEDS_PROBE, /* they wait for a probe, which this process must start */
+    TURN_KINDS,
+};
+
+/* What one process knows about one sink. Zeroed at first. Times are clock_ms. */
+struct turns {
+    enum turn turn;
+    int64_t probed_until; /* it has started a probe for its next attempt, which needs no other */
+    int64_t series_until; /* its next attempt directly follows another attempt or a probe */
+    int64_t busy_since;   /* no claim since then has found the queue empty; 0: the last one has */
+};
+
+/* Adds the members that turns_decide reads to a sink's options for a claim. spaced: the scheduler
+ * is leaving a gap between retries. */
+void turns_add_options(const struct turns *t, const struct conf_sink *sink, bool spaced,
+                       struct jsonbuild options);
+/* Reads the sink's turn from the result of turns_decide, which may be NULL. */
+void turns_read(struct turns *t, const struct conf_sink *sink, const struct db_rows *decided);
+/* Returns whether deliveries are due, although the claim could take none. */
+bool turns_must_wait(const struct turns *t) MUST_CHECK;
+/* Notes a claim, and whether it got a delivery. */
+void turns_note_claim(struct turns *t, bool got);
+/* Notes that this process has started a probe, or has tried to. */
+void turns_note_probe(struct turns *t);
+/* Notes that the result of an attempt or a probe has been stored. */
+void turns_note_result(struct turns *t);
+
+/* Returns whether a probe precedes the sink's attempts. */
+bool turns_probes_first(const struct conf_sink *sink) MUST_CHECK;
+/* Returns the seconds until a failed attempt is retried. */
+double turns_backoff(const struct attempt *a, int max_attempts) MUST_CHECK;
+/* Returns whether no sign may bring the retry of a failed attempt forward. */
+bool turns_forbid_early_retry(const struct attempt *a, int max_attempts) MUST_CHECK;
+
+/* If the attempt is a failed retry at a sink that takes turns, makes its retries yield, for at
+ * least gap_ms. Call this before the result is recorded, which frees the turn. */
+enum status turns_yield(struct db *db, const struct attempt *a, int gap_ms) MUST_CHECK;
+/* Acts on a sign of recovery, and adds the number of deliveries that it has moved to *count. Sets
+ * the deadline. */
+enum status turns_restore_places(struct db *db, const char *destination, int max_attempts,
+                                 bool from_probe, int *count) MUST_CHECK;
+/* Ends the wait for a probe, after its sign, if it is one, has been acted on. */
+enum status turns_end_probe(struct db *db, const struct attempt *probe, bool is_sign) MUST_CHECK;
+
+#endif
