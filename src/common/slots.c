@@ -11,7 +11,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-enum { WORKING_SLOTS = 3, WAITING_SLOT = WORKING_SLOTS, POLL_MS = 20 };
+enum { WORKING_SLOTS = 3, WAITING_SLOT = WORKING_SLOTS, OVERTIME_SLOT, POLL_MS = 20 };
 
 /* Returns the descriptor that holds the slot's lock, SLOT_BUSY or SLOT_ERROR. */
 static int lock_slot(uint64_t queue, int slot)
@@ -36,6 +36,11 @@ static int lock_slot(uint64_t queue, int slot)
 int slot_take_waiting(uint64_t queue)
 {
     return lock_slot(queue, WAITING_SLOT);
+}
+
+int slot_take_overtime(uint64_t queue)
+{
+    return lock_slot(queue, OVERTIME_SLOT);
 }
 
 int slot_await_working(uint64_t queue, int waiting)

@@ -199,8 +199,8 @@ upgrade_tables() {
     fi
 }
 
-work() {
-    bin/hookonce worker --drain --max-time 50s 2>>$log
+work() { # TIME [OPTION]
+    bin/hookonce worker --drain --max-time "$@" 2>>$log
 }
 
 repair_mode 600 '0$' .hookonce.conf hookonce.log
@@ -222,7 +222,9 @@ create_tables
 # An upload may overwrite this file during the long steps. The shell reads the whole block first, and nothing after it.
 {
     # The check at the end reports what makes the first two fail.
-    work || { upgrade_tables && work; }
+    # The first period of work is short, so that a backlog does not hold up the other jobs.
+    works=true
+    work 10s || { upgrade_tables && work 10s; } || works=false
     bin/hookonce alerts run 2>>$log
     if [ -e $state/installed ] && is_due purge 86400; then
         bin/hookonce purge "$@" >/dev/null
@@ -230,5 +232,7 @@ create_tables
     if $checks; then
         result=$(bin/hookonce status --check 2>&1) || printf '%s\n' "$result"
     fi
-    exit
+    exec >/dev/null 2>&1 # cron mails the output only when it has ended
+    ! $works || work 40s --extend
+    exit 0
 }

@@ -125,10 +125,11 @@ static void print_dispatcher_steps(const struct setup *s, const struct conf *con
     else
         puts("   Forwarding needs a dispatcher:");
     /* Cron's own PATH has neither /usr/local/bin nor ~/bin. */
-    printf("   PATH=%s:/usr/bin:/bin\n"
-           "   * * * * * hookonce worker --drain --max-time 50s%s%s 2>>hookonce-worker.log\n",
-           installed_file("bin", "hookonce", program) ? dirname(program) : "/usr/local/bin", option,
-           file);
+    printf(
+        "   PATH=%s:/usr/bin:/bin\n"
+        "   * * * * * hookonce worker --drain --max-time 50s --extend%s%s 2>>hookonce-worker.log\n",
+        installed_file("bin", "hookonce", program) ? dirname(program) : "/usr/local/bin", option,
+        file);
 }
 
 /* An event that reaches the route directly has no key, so even once() would apply it again. */

@@ -2,6 +2,10 @@
 
 #include "cli/cmd.h"
 #include "common/clock.h"
+#include "common/digest.h"
+#include "common/log.h"
+#include "common/slots.h"
+#include "common/stop.h"
 #include "conf/session.h"
 
 #include <fcntl.h>
@@ -149,7 +153,7 @@ static enum status replay_and_work(const struct job *job, int64_t until_ms)
     return run_queue(job, worker_spool_queue(&worker, job, !job->drain), job->drain, until_ms);
 }
 
-enum status job_run(struct job *job)
+static enum status run_queues(struct job *job)
 {
     /* a backlog of receipts must not keep messages waiting */
     bool shared = job->works && job->dispatches && job->until_ms != INT64_MAX;
@@ -161,6 +165,42 @@ enum status job_run(struct job *job)
         status = job_send_messages(job);
     if (status == ST_OK && shared) /* uses the time that sending has left */
         status = replay_and_work(job, job->until_ms);
+    return status;
+}
+
+static bool wants_more_time(const struct job *job)
+{
+    return job->extension_ms > 0 && job->dispatcher != NULL && !stop_requested() &&
+           dispatch_was_cut_short(job->dispatcher, job->until_ms);
+}
+
+/* Only one process on this host gets the slot for an inbox, so the runs of a cron job cannot pile
+ * up. */
+static int take_overtime_slot(const struct job *job)
+{
+    const char *url = job->url != NULL ? job->url : job->conf->database;
+    const char *schema = db_schema(job->db);
+    int slot = slot_take_overtime(digest_quick(url) ^ digest_quick(schema != NULL ? schema : ""));
+
+    if (slot == SLOT_ERROR)
+        log_say(
+            "--extend cannot create its lock file, so the backlog waits for the next run: check TMPDIR");
+    return slot;
+}
+
+enum status job_run(struct job *job)
+{
+    enum status status = run_queues(job);
+    int slot;
+
+    if (status != ST_OK || !wants_more_time(job))
+        return status;
+    slot = take_overtime_slot(job);
+    while (slot >= 0 && status == ST_OK && wants_more_time(job)) {
+        job->until_ms = clock_ms() + job->extension_ms;
+        status = run_queues(job);
+    }
+    slot_release(slot);
     return status;
 }
 

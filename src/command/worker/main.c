@@ -15,11 +15,12 @@
 
 #define SITES_HELP "If --config names a directory, its sites take turns, 4 at a time unless --jobs."
 
-enum { JOBS, DRAIN, MAX_TIME, IDLE_POLL, BATCH, LEASE, MAX_ATTEMPTS, TIMEOUT };
+enum { JOBS, DRAIN, MAX_TIME, EXTEND, IDLE_POLL, BATCH, LEASE, MAX_ATTEMPTS, TIMEOUT };
 static const struct cmd_option worker_options[] = {
     [JOBS] = {"jobs", "N", "number of parallel processes", CMD_NUMBER, "1", 1, SUPERVISE_JOBS_MAX},
     [DRAIN] = {"drain", NULL, "process due events and messages, then exit (for cron)"},
     [MAX_TIME] = {"max-time", "TIME", "start no new work after TIME (default: no limit)", CMD_TIME},
+    [EXTEND] = {"extend", NULL, "go on after --max-time while a backlog is being sent"},
     [IDLE_POLL] = {"idle-poll", "TIME", "when idle, disconnect and back off to this interval",
                    CMD_TIME},
     [BATCH] = {"batch", "N", "new events claimed per batch", CMD_NUMBER, "16", 1, CLAIM_BATCH_MAX},
@@ -33,6 +34,7 @@ static const struct cmd_option dispatch_options[] = {
     [JOBS] = {"jobs", "N", "number of parallel processes", CMD_NUMBER, "1", 1, SUPERVISE_JOBS_MAX},
     [DRAIN] = {"drain", NULL, "send due messages, then exit (for cron)"},
     [MAX_TIME] = {"max-time", "TIME", "start no new work after TIME (default: no limit)", CMD_TIME},
+    [EXTEND] = {"extend", NULL, "go on after --max-time while a backlog is being sent"},
     [IDLE_POLL] = {"idle-poll", "TIME", "when idle, disconnect and back off to this interval",
                    CMD_TIME},
     [BATCH] = {"batch", "N", "messages claimed per batch and sink", CMD_NUMBER, "64", 1,
@@ -61,6 +63,8 @@ static enum status read_policy(const struct command *c, struct job *job)
         return cmd_fail(ST_USAGE, "--lease must be at least 1s");
     if (n[IDLE_POLL] > CONF_IDLE_POLL_MAX_MS)
         return cmd_fail(ST_USAGE, "--idle-poll must be at most 24h");
+    if (c->value[EXTEND] != NULL && (c->value[DRAIN] == NULL || c->value[MAX_TIME] == NULL))
+        return cmd_fail(ST_USAGE, "--extend needs --drain and --max-time");
     job->receipts = claim_policy_default;
     job->messages = outbox_policy_default;
     if (job->works) {
@@ -78,6 +82,7 @@ static enum status read_policy(const struct command *c, struct job *job)
     job->idle_poll_ms = c->value[IDLE_POLL] != NULL ? (int)n[IDLE_POLL] : -1;
     job->lock_fd = job->wake_fd = -1;
     job->until_ms = c->value[MAX_TIME] != NULL ? clock_ms() + n[MAX_TIME] : INT64_MAX;
+    job->extension_ms = c->value[EXTEND] != NULL ? n[MAX_TIME] : 0;
     return ST_OK;
 }
 
@@ -145,6 +150,8 @@ static enum status start_sites(struct command *c)
     int jobs = c->value[JOBS] != NULL ? (int)c->number[JOBS] : SITES_JOBS;
     enum status status = read_policy(c, &job);
 
+    if (status == ST_OK && c->value[EXTEND] != NULL)
+        return cmd_fail(ST_USAGE, "--extend needs a single configuration, not a directory");
     return status == ST_OK ? worker_sites_run(&job, c->directory, jobs) : status;
 }
 

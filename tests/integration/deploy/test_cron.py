@@ -9,11 +9,13 @@ import re
 import shutil
 import subprocess
 import tempfile
+import time
 import unittest
 
 import app_databases
 import guides
 import hook
+import receiver
 import releases
 import servers
 from debian_server import DebianServer
@@ -56,7 +58,7 @@ class Update(unittest.TestCase):
                 run = subprocess.run([shell, "hookonce/cron"], cwd=home, env={"HOME": home, "PATH": "/usr/bin:/bin"},
                                      capture_output=True, text=True, timeout=hook.PATIENCE)
                 self.assertEqual((run.returncode, run.stdout[:80], run.stderr[:80]), (0, "", ""))
-                self.assertEqual(pathlib.Path(home, "calls").read_text().split()[-4:], ["worker", "alerts", "purge", "status"])
+                self.assertEqual(pathlib.Path(home, "calls").read_text().split()[-5:], ["worker", "alerts", "purge", "status", "worker"])
 
 
 @hook.slow
@@ -196,6 +198,21 @@ class Account(unittest.TestCase):
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public")  # as before a restore
         self.assertIn("migrate", self.cron(now=50 * 3600))
         self.assertEqual((self.cron(now=50 * 3600 + 60), self.db.count("pg_tables", "schemaname = 'public'")), ("", 0))
+
+    def test_the_other_jobs_do_not_wait_for_a_backlog(self):
+        """The route is slow until the daily purge, which follows the alerts, has begun."""
+        def respond(request):
+            purged.append((self.home / ".hookonce.cron/purge").read_text() == "1\n")
+            time.sleep(0 if purged[-1] else 2)
+            return 200
+
+        purged, route = [], receiver.Route(respond)
+        self.addCleanup(route.close)
+        self.cron()
+        self.conf.write_text(self.conf.read_text() + "[sink crm]\ntype = http\nurl = %s/hook\nconcurrency = 1\nsecret = whsec_%s\n" % (route.url, receiver.KEY))
+        self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload) SELECT 'A', n, 'B', '[]' FROM generate_series(1, 100) AS n")
+        self.cron(now=86400)
+        self.assertEqual(purged[6:], [True] * 94)
 
     def downgrade(self):
         """Leaves an installation as release 1.4.0 has it."""

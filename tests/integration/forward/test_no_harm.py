@@ -4,7 +4,8 @@ A provider with Svix's retry schedule (https://docs.svix.com/retries) sends the 
 and then through hookonce, on a simulated clock. Each site fails twice. An event arrives just after the first fault. None arrives after
 the second, so hookonce must notice that recovery by itself. Times are minutes since the start.
 
-The class Backlog has no faults. It sends two events about one customer to a route that is right only for one event at a time."""
+The class Backlog has no faults. It sends two events about one customer to a route that is right only for one event at a time.
+The class OrderAfterOutages counts the related events that such a route gets in the wrong order."""
 import base64
 import functools
 import hmac
@@ -20,6 +21,7 @@ import unittest
 
 import harm_sites
 import hook
+import outages
 import simulated_time
 from harm_sites import FALSE_SUCCESSES, HOST, INSIDE_THE_ROUTE, SECRET
 from receiver import Route
@@ -361,3 +363,31 @@ class Backlog(hook.Case):
 
     def test_pause(self):
         self.assertOnlyTheKeyPreventsHarm(self.pause)
+
+
+@hook.slow
+class OrderAfterOutages(hook.Case):
+    """pytest's option -rP shows the figures."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.clock = shifted_cluster()
+
+    def assertKeepsOrder(self, day: outages.Outages) -> None:
+        """No probe sees the repair of a 500, so its figure has no limit."""
+        day.play()
+        (seen, pairs), (unseen, unseen_pairs) = day.reversed_pairs(*outages.VISIBLE_FAULTS), day.reversed_pairs("500")
+        print("reversed pairs: %d of %d; after a 500, %d of %d" % (len(seen), pairs, len(unseen), unseen_pairs), seen)
+        self.assertLessEqual(len(seen), 0.02 * pairs, seen)
+
+    def test_daemon(self) -> None:
+        day = outages.Outages(self, self.clock)
+        day.start(hook.OPERATOR, "dispatch", "--jobs", "2")
+        self.assertKeepsOrder(day)
+
+    def test_cron(self) -> None:
+        self.assertKeepsOrder(outages.Outages(self, self.clock, cron_seconds=MINUTE))
+
+    def test_drain(self) -> None:
+        self.assertKeepsOrder(outages.Outages(self, self.clock, cron_seconds=15 * MINUTE, settings="drain = 40s"))
