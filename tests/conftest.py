@@ -21,6 +21,7 @@ BUILD = os.environ.get("B", "build")
 PROGRAMS = ("/hookonce", "/hookonce.fcgi", "/hookonce-page.cgi")
 TEST_PROGRAMS = ("/tests", "/nomem", "-faults/hookonce.fcgi")
 HANG_SECONDS = int(os.environ.get("HANG_SECONDS", 1800))  # 0: no limit
+QUICK = tuple(line + "::" for line in (TESTS / "quick.txt").read_text().splitlines() if line.startswith("tests/"))
 
 # As in lib/hook.py, which cannot be imported before pytest_configure.
 sys.path[:0] = glob.glob("%s/lib/[a-z]*/" % TESTS)
@@ -129,6 +130,12 @@ def pytest_pycollect_makeitem(collector, obj):
     if isinstance(obj, type) and obj.__module__ != collector.module.__name__:
         return []
     return None
+
+
+def pytest_itemcollected(item):
+    """A test is long unless quick.txt lists it, so that new suites do not make "make test" slower."""
+    if not (item.nodeid + "::").startswith(QUICK):
+        item.add_marker("long")
 
 
 @pytest.hookimpl(trylast=True)  # after -m and -k have selected the tests

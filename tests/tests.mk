@@ -1,10 +1,9 @@
 # Tests, benchmarks and lint. The Makefile includes this file, so run make in the top directory. No object depends on
 # this file: after you change a compiler flag here, run make clean.
 
-# Debian's packages, by what uses them. The suites of make debian need only CORE_TEST_PACKAGES. git and libinih-dev build
-# earlier releases for the upgrade tests.
-CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist python3-psycopg curl faketime strace procps openssl php-cli
-TEST_PACKAGES = $(CORE_TEST_PACKAGES) apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd mandoc jq
+# Debian's packages, by what uses them. git and libinih-dev build earlier releases for the upgrade tests.
+TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist python3-psycopg curl faketime strace procps openssl pgbouncer
+LONG_PACKAGES = php-cli apache2 libapache2-mod-fcgid nginx-light spawn-fcgi prometheus systemd mandoc jq
 SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch cron mmdebstrap buildah iproute2 \
 	patroni python3-etcd etcd-server haproxy logrotate \
 	mariadb-server-core mariadb-client-core python3-pymysql php-mysql php-sqlite3 php-laravel-framework wordpress \
@@ -17,7 +16,7 @@ LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniff
 # For the scripts that import psycopg. Another python3 on the PATH, such as pyenv's, does not see the system's packages.
 PYTHON = $(or $(wildcard /usr/bin/python3),python3)
 
-.PHONY: test test-long test-slow test-all test-boot test-programs test-deps slow-deps unit faults soak fuzz coverage asan \
+.PHONY: test test-long test-slow test-all test-boot test-programs test-deps long-deps slow-deps unit faults soak fuzz coverage asan \
 	matrix debian mutants bench
 
 ##@ Test
@@ -27,10 +26,10 @@ PYTHON = $(or $(wildcard /usr/bin/python3),python3)
 PYTEST = pytest-3 -n $(or $(JOBS),6)
 
 test test-long: JOBS ?= 8
-test: test-programs ## install dependencies and run the quick tests (about three minutes)
-	@B=$(B) $(PYTEST) -m 'not slow and not long' $(SUITES)
+test: test-programs ## install dependencies and run the quick tests, which tests/quick.txt lists
+	@B=$(B) $(PYTEST) -m 'not slow and not long' $(or $(SUITES),$(shell grep ^tests/ tests/quick.txt))
 
-test-long: test-programs ## run the tests that take a CPU second or more, but need no further packages
+test-long: test-programs long-deps ## run the other tests that every change must pass
 	@B=$(B) $(PYTEST) -m 'long and not slow' $(SUITES)
 
 test-slow: test-programs slow-deps ## run the slow tests: fault injection, web servers, browser, soak
@@ -50,7 +49,10 @@ test-programs: test-deps ## build what the tests run, before you call pytest you
 test-deps: ## install what make test needs
 	@tests/packages.sh $(PACKAGES) $(TEST_PACKAGES)
 
-slow-deps:
+long-deps: test-deps
+	@tests/packages.sh $(LONG_PACKAGES)
+
+slow-deps: long-deps
 	@tests/packages.sh $(SLOW_PACKAGES)
 	@python3 tests/lib/conda.py
 
@@ -88,7 +90,7 @@ $(B)/nomem: tests/tools/nomem.c tests/fuzz/input.c $(B)/hookonce.a
 ##@ Test in depth
 
 .PHONY: asan-programs
-asan-programs: test-deps
+asan-programs: long-deps
 	@+$(SUBMAKE) B=build-asan OPT='-O1 -g' HARDEN='-fPIE' \
 		SAN='-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer' \
 		all faults replays sdk build-asan/tests
@@ -100,7 +102,7 @@ asan: asan-programs $(if $(filter quick,$(TESTS)),,slow-deps) ## run all tests, 
 	@B=build-asan $(PYTEST) $(ASAN_TESTS_$(TESTS)) $(SUITES)
 
 # MUTANTS="3 spool" selects by group number or by word.
-mutants: test-deps slow-deps ## run mutation tests: breaking a guarantee must fail a test
+mutants: slow-deps ## run mutation tests: breaking a guarantee must fail a test
 	@+$(SUBMAKE) all $(B)/tests
 	@python3 tests/tools/mutants.py $(B) $(MUTANTS)
 
@@ -138,13 +140,13 @@ $(B)/replay_%: tests/fuzz/%.c tests/fuzz/input.c tests/tools/replay.c tests/fuzz
 ##@ Test on other systems
 
 # PG="13 19" selects major versions, SUITES=tests/unit selects tests.
-matrix: test-deps $(if $(filter slow all,$(TESTS)),slow-deps) ## run the database tests on each PostgreSQL major version from 13
+matrix: long-deps $(if $(filter slow all,$(TESTS)),slow-deps) ## run the database tests on each PostgreSQL major version from 13
 	@+$(SUBMAKE) all $(B)/tests
 	@B=$(B) SUITES="$(SUITES)" tests/tools/matrix.sh $(PG)
 
-# SUITES selects other tests, and then installs what all quick tests need.
+# SUITES selects other tests, and then installs what the long tests need too.
 debian: ## build and test on the other Debian release, 12 or 13 (5 minutes)
-	@tests/tools/debian.sh $(PACKAGES) $(if $(SUITES),$(TEST_PACKAGES),$(CORE_TEST_PACKAGES)) $(STYLE_PACKAGES)
+	@tests/tools/debian.sh $(PACKAGES) $(TEST_PACKAGES) $(if $(SUITES),$(LONG_PACKAGES),php-cli) $(STYLE_PACKAGES)
 
 # One part after the other, also with -j: two test runs would see each other's ports and processes.
 HOST_PARTS = hosts-archive hosts-ubuntu-24.04 hosts-ubuntu-22.04
@@ -153,16 +155,16 @@ hosts: ## test the archives on simulated hosts, and the source with Ubuntu's ver
 	@+for part in $(HOST_PARTS); do $(SUBMAKE) $$part || exit; done
 
 # HOSTS="Suexec or Arm64" selects classes of test_archive.py.
-hosts-archive: test-deps
+hosts-archive: long-deps
 	@tests/packages.sh mmdebstrap busybox-static qemu-user-static python3-aiosmtpd
 	@+$(SUBMAKE) all dist
 	@B=$(B) pytest-3 tests/hosts -k "$(HOSTS)"
 
-hosts-ubuntu-22.04 hosts-ubuntu-24.04: hosts-ubuntu-%: test-deps
+hosts-ubuntu-22.04 hosts-ubuntu-24.04: hosts-ubuntu-%: long-deps
 	@+PYTHONPATH=tests/lib python3 -B tests/hosts/ubuntu.py $* $(B)-ubuntu-$*
 
 # Installs the last commit, not the working tree.
-test-boot: test-deps ## follow the guides on a clean Debian 13 with systemd and with sysvinit, and reboot it (root)
+test-boot: long-deps ## follow the guides on a clean Debian 13 with systemd and with sysvinit, and reboot it (root)
 	@tests/packages.sh git mmdebstrap systemd-container python3-aiosmtpd
 	@+$(SUBMAKE) all
 	@B=$(B) BOOT_PACKAGES="$(PACKAGES) $(DEB_PACKAGES)" HANG_SECONDS=0 pytest-3 $(or $(SUITES),tests/integration/deploy/test_boot*.py)
@@ -177,7 +179,7 @@ run-cluster: deps ## run a Patroni cluster on loopback, kill its leader under lo
 
 # Compares throughput with pgbench and an empty responder: BENCH="--reps 1 --grow 0" is quick.
 # BASELINE names the build directory of another version to compare with.
-bench: test-deps ## run the benchmarks
+bench: long-deps ## run the benchmarks
 	@tests/packages.sh gnuplot-nox
 	@+$(SUBMAKE) all $(B)/load $(B)/delay $(B)/empty.fcgi $(B)/connect
 	@B=$(B) $(PYTHON) tests/bench/bench.py $(BENCH)

@@ -636,6 +636,6 @@ def slow(test):
 
 
 def long(test):
-    """Marks a test that every change must pass, but that make test leaves to make test-long."""
+    """Marks a test in a suite of tests/quick.txt that make test leaves to make test-long."""
     import pytest
     return pytest.mark.long(test)

@@ -16,7 +16,6 @@ from serving import PATH, STRIPE, ServeCase
 
 
 class Serve(ServeCase):
-    @hook.long
     def test_lines_other_commands_and_ctrl_c(self):
         secret = "a\"b' #c ;d $e"
         self.application.answer = lambda request: (500, {}, "kaputt ü".encode())

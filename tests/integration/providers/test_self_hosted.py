@@ -101,7 +101,7 @@ class Commands(Case):
         names = ("alertmanager", "cloudevents", "docker-registry", "ghost", "gitea", "kofi", "meraki", "microsoft-graph", "minio")
         web = servers.Instance("lighttpd", "lighttpd-binpath.conf")
         self.addCleanup(web.stop)
-        self.env["HOOKONCE_CONF"] = web.write("/etc/hookonce.conf", "database = %s\n%s" % (self.db.url, "".join(map(presets.section, names))), 0o640, "www-data")
+        self.conf = self.env["HOOKONCE_CONF"] = web.write("/etc/hookonce.conf", "database = %s\n%s" % (self.db.url, "".join(map(presets.section, names))), 0o640, "www-data")
         web.start()
         for name in names:
             url = "http://127.0.0.1:%d/webhooks/%s" % (web.port, name)

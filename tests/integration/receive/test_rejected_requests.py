@@ -1,6 +1,5 @@
 """Rejected requests can be inspected, hold no secrets, and cost the database nothing extra."""
 import json
-import os
 import re
 import subprocess
 import time
@@ -208,9 +207,7 @@ class EveryProvider(every_sender.Case):
         """Each provider's headers and parameters arrive with values that match no configured secret."""
         for at in range(0, len(self.senders), 32):
             senders = self.senders[at:at + 32]
-            with open(os.open(self.dir + "/%d.conf" % at, os.O_WRONLY | os.O_CREAT, 0o600), "w") as conf:
-                conf.write("database = %s\nspool = %s/spool\n%s" % (self.db.url, self.dir, "".join(s.section for s in senders)))
-            self.env = hook.environment(HOOKONCE_CONF=self.dir + "/%d.conf" % at)
+            self.write_conf("spool = %s/spool" % self.dir, *(s.section for s in senders))
             r = self.responder()
             for sender in senders:
                 given, _ = sender.sign(json.dumps(sender.sample).encode(), "tag")

@@ -303,6 +303,7 @@ class Visibility(Case):
         return hook.cgi(self.env, hook.variables(method="GET", path="/" + name, REMOTE_USER="anna", AUTH_TYPE="Basic"),
                         program=os.path.join(hook.BUILD, "hookonce-page.cgi"))
 
+    @hook.long
     def test_without_a_database(self):
         self.fill("g1", "g2")
         os.rename(self.files()[0], "%s/new/%d.0" % (self.spool, (time.time() - 7200) * 1e6))
