@@ -45,6 +45,16 @@ class Readme(unittest.TestCase):
         self.assertLessEqual(numbers(speed), numbers(guides.read("benchmarks")))
 
 
+class Releases(unittest.TestCase):
+    def test_every_release_has_a_row(self):
+        self.assertCountEqual(re.findall(r"(?m)^\| \[([\d.]+)\]", guides.read("upgrading")), [page.stem for page in GUIDES if page.stem[0].isdigit()])
+
+    def test_the_commits_are_those_that_the_upgrade_tests_build(self):
+        listed = dict(re.findall(r"\| (\d+) \| `([0-9a-f]{8})` \|", guides.read("upgrading")))
+        built = {file.stem[1:]: file.read_text()[:8] for file in ROOT.glob("tests/data/release/v*.commit") if int(file.stem[1:]) >= 24}
+        self.assertEqual(listed, built)
+
+
 class Links(unittest.TestCase):
     def test_targets_exist(self):
         pages = [page for directory in ("db", "httpd-conf", "src", "tests") for page in (ROOT / directory).rglob("*.md")]
