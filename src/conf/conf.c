@@ -175,6 +175,8 @@ static void complete_and_check(struct conf_reader *r)
     buf_release(&r->forward_settings);
     if (r->status == ST_OK)
         conf_check(r);
+    if (r->status == ST_OK)
+        conf_complete_success_texts(r);
     conf_check_retention(r);
 }
 

@@ -135,7 +135,7 @@ MUTANTS = {
          ["forward/test_original.py::Original::test_names_order_and_companions"]),
         ("a forward's headers lose their order", [("src/provider/resign/resign.c", 'reserve_names(h, text_at(original, "names"));', "reserve_names(h, NULL);")],
          ["forward/test_original.py::Original::test_names_order_and_companions"]),
-        ("credentials are stored for a forward", [("src/provider/resign/original.c", "if (sensitivity == SENSITIVE_YES ||", "if (")],
+        ("credentials are stored for a forward", [("src/provider/resign/original.c", "? CREDENTIAL : SENSITIVE;", "? KEEP : SENSITIVE;")],
          ["forward/test_original.py::Original::test_withheld_values"]),
         ("the first secret signs a forward", [("src/provider/resign/renewal.c", "    if (chosen < 0)\n", "    if (chosen != 0)\n")],
          ["forward/test_original.py::Original::test_rotation_with_one_signature"]),

@@ -1,0 +1,55 @@
+/* The default of a forward's key success_text, and the notes about that key. */
+#include "conf_keys.h"
+
+#include <string.h>
+
+/* Gives an HTTP sink the success_text of its endpoint's preset, unless the file sets that key. */
+static void inherit_success_text(struct conf *conf, const struct preset *preset,
+                                 struct conf_sink *sink)
+{
+    struct conf_target target = {.conf = conf, .sink = sink};
+
+    if (preset != NULL && preset->success_text != NULL && sink->type == SINK_HTTP &&
+        sink->success_text == NULL)
+        conf->starved |= conf_set(conf_key_at((size_t)conf_key_find(CONF_SINK, "success_text")),
+                                  &target, preset->success_text) != NULL;
+}
+
+/* A provider that needs a reply text may take any other text as a failure. A working route need not
+ * send that text, so the key is only suggested. */
+static void note_success_text(struct conf_reader *r, const struct conf_endpoint *e)
+{
+    bool has_reply = e->reply != NULL && e->reply[0] != '\0';
+    char note[CONF_ERROR_MAX];
+
+    for (int i = 0; i < e->forwards.count; i++) {
+        const struct conf_sink *sink = e->forwards.sinks[i];
+
+        if (sink->success_text != NULL && strstr(sink->success_text, "{body:") != NULL)
+            conf_note(r, sink->lines[conf_key_find(CONF_SINK, "success_text")],
+                      "success_text substitutes no fields: write * in place of {body:...}");
+        if (!has_reply || sink->type != SINK_HTTP || sink->success_text != NULL)
+            continue;
+        snprintf(
+            note, sizeof(note),
+            "the provider gets a reply text, but only the status decides whether a forward is delivered. If the "
+            "route can fail with status 200 and another text, set success_text in [%s %s] to "
+            "the text of its success; success_text = * removes this note",
+            conf_sink_section(sink), sink->name);
+        conf_note(r, e->forwards.written[i].line, note);
+    }
+}
+
+void conf_complete_success_texts(struct conf_reader *r)
+{
+    struct conf *conf = r->target.conf;
+
+    for (struct conf_sink *sink = conf->sinks; sink < conf->sinks + conf->sink_count; sink++) {
+        if (sink->forwarded != NULL)
+            inherit_success_text(conf, sink->forwarded->preset, sink);
+    }
+    for (int i = 0; i < conf->count && !conf->starved; i++) {
+        if (conf->endpoints[i].wrong == NULL)
+            note_success_text(r, &conf->endpoints[i]);
+    }
+}
