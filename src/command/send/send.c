@@ -217,6 +217,7 @@ static enum status run_files(struct command *c)
     if (status == ST_OK) {
         trial.secrets = signer_key_secrets(&signer, s.url);
         trial.conf = signer.conf;
+        trial.success_text = route_url_success_text(signer.endpoint, s.url);
         signer_warn_unused(&signer, c);
         if (s.trial != NULL)
             open_live_route(c, &signer, &s);

@@ -13,6 +13,7 @@
 #include "conf/tenant.h"
 #include "http/own_response.h"
 #include "inbox/receipt.h"
+#include "outbox/sink_response.h"
 #include "provider/data.h"
 #include "provider/protocol.h"
 #include "provider/resign.h"
@@ -493,6 +494,14 @@ static void report_bypass(const struct trial_key *trial, const char *url,
                  forward->name);
 }
 
+static bool fails_in_text(const struct trial_key *trial, const struct web_response *response)
+{
+    const struct conf_sink route = {.success_text = trial->success_text};
+
+    return !own_response_accepts(response) &&
+           sink_response_classify(&route, response) == RESPONSE_WRONG_TEXT;
+}
+
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
                         struct trial_key *trial, const char *what)
 {
@@ -517,6 +526,8 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
         if (status != ST_OK)
             signer_warn_malformed(what, signing->body, signing->len,
                                   !signing->form && own_response_error(&response) == ST_JSON);
+        if (trial != NULL && fails_in_text(trial, &response))
+            status = cmd_fail(ST_REFUSED, SINK_WRONG_TEXT);
         if (signing->test && !signing->forged)
             explain_test(&response, trial != NULL);
         if (trial != NULL && signing->test)

@@ -14,6 +14,7 @@ struct trial_key {
     const char *subject;           /* stands for the event in the key; NULL: its id does */
     struct secrets secrets;        /* sign the key; borrowed */
     const struct conf *conf;       /* whose secrets the route may quote; may be NULL */
+    const char *success_text;      /* of the forward for which the route stands; may be NULL */
     bool rollback;                 /* the application must roll back */
     char key[FORWARD_KEY_LEN + 1]; /* of the last request */
 };

@@ -1,6 +1,7 @@
 #include "cli/cmd.h"
 #include "cli/names.h"
 #include "common/clock.h"
+#include "conf/route_url.h"
 #include "overrides.h"
 #include "provider/event.h"
 #include "provider/id_rules.h"
@@ -80,7 +81,8 @@ static enum status send(const struct trigger *t, const struct buf *body, bool fo
     struct trial_key trial = {.name = "",
                               .subject = t->id,
                               .secrets = signer_key_secrets(&t->signer, url),
-                              .conf = t->signer.conf};
+                              .conf = t->signer.conf,
+                              .success_text = route_url_success_text(t->signer.endpoint, url)};
     struct web *web = web_new_local(t->signer.host.address);
     enum status status;
 
