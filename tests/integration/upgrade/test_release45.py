@@ -73,11 +73,11 @@ class Release(releases.SideBySide):
             process.terminate()
         self.assertEqual([process.wait(hook.PATIENCE) for process in processes], [0] * len(processes), self.r.log[-4000:])
 
-    def restart(self):
+    def restart(self, programs=NEW):
         """As systemd does it: the socket stays open."""
         self.stop(self.r.processes + self.services)
-        self.r.processes = [subprocess.Popen([NEW.responder], env=self.env, stdin=self.r.listener, stderr=self.r.log_file) for _ in range(2)]
-        self.services = self.start_services(NEW)
+        self.r.processes = [subprocess.Popen([programs.responder], env=self.env, stdin=self.r.listener, stderr=self.r.log_file) for _ in range(2)]
+        self.services = self.start_services(programs)
 
     def upgrade_under_load(self, first, second):
         """Every payment is booked and announced once. Each of two forwards, one of them ordered, confirms each event, and
@@ -131,6 +131,13 @@ class Release(releases.SideBySide):
 class Release47(Release):
     release = "v47"
     unordered_keys = "concurrency = 1\n"
+
+    def test_going_back_under_load(self):
+        def upgrade():
+            self.migrate()
+            self.restart()
+
+        self.upgrade_under_load(upgrade, lambda: self.restart(self.programs))
 
     def test_migration_reads_and_rewrites_no_table(self) -> None:
         self.call("worker", "--drain")
