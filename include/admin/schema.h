@@ -27,8 +27,11 @@ enum status schema_migrate(struct db *db, struct repair *repair, int *applied) M
 enum status schema_check(struct db *db, struct repair *repair) MUST_CHECK;
 
 /* Finds the next step to an index that the migrations leave out for large tables. *rows has a
- * statement to run outside a transaction, or is NULL: nothing is left to do. */
-enum status schema_next_index(struct db *db, struct db_rows **rows) MUST_CHECK;
+ * statement to run outside a transaction, or is NULL: nothing is left to do. only: the name of one
+ * index; NULL: all. */
+enum status schema_next_index(struct db *db, const char *only, struct db_rows **rows) MUST_CHECK;
+/* Finds such an index that should exist before schema_migrate. *rows has its name, or is NULL. */
+enum status schema_early_index(struct db *db, struct db_rows **rows) MUST_CHECK;
 
 /* Returns the newest migration of this program that the tables have. 0: there are no tables, or the
  * query failed, as when the role lacks a privilege. */

@@ -23,13 +23,10 @@ static const char has_old_version_sql[] =
 typedef enum status query_fn(struct db *, const char *, const struct db_params *,
                              struct db_rows **);
 
-/* Runs a query with the set "session". *rows is NULL if there is no row, or its first
- * column is null. */
-static enum status query_with(query_fn *query, struct db *db, const char *sql,
-                              struct db_rows **rows)
+/* Takes a query's result. *rows becomes NULL if there is no row, or its first column is null. */
+static enum status drop_if_empty(enum status status, struct db_rows **rows)
 {
     enum { FIRST_COLUMN };
-    enum status status = query(db, sql, PARAMS(session, .schema = TEXT(db_schema(db))), rows);
 
     if (status == ST_OK &&
         (db_rows_count(*rows) == 0 || db_value(*rows, 0, FIRST_COLUMN) == NULL)) {
@@ -37,6 +34,14 @@ static enum status query_with(query_fn *query, struct db *db, const char *sql,
         *rows = NULL;
     }
     return status;
+}
+
+/* Runs a query with the set "session". *rows is as after drop_if_empty. */
+static enum status query_with(query_fn *query, struct db *db, const char *sql,
+                              struct db_rows **rows)
+{
+    return drop_if_empty(query(db, sql, PARAMS(session, .schema = TEXT(db_schema(db))), rows),
+                         rows);
 }
 
 static enum status query_schema(struct db *db, const char *sql, struct db_rows **rows)
@@ -171,8 +176,9 @@ static enum status migrate_all(struct db *db, struct repair *repair, int *count)
 
 static enum status try_migrate(struct db *db, struct repair *repair, int *applied)
 {
-    /* While a migration waits for a lock, every request queues behind it. */
-    static const struct db_limits limits = {.lock_ms = 500};
+    /* While a migration waits for a lock, every request queues behind it. They also wait while it
+     * runs, so it must not scan a table because the planner expects many rows to change. */
+    static const struct db_limits limits = {.lock_ms = 500, .by_index = true};
     enum status status = db_begin(db, &limits);
 
     *applied = 0;
@@ -192,9 +198,14 @@ enum status schema_migrate(struct db *db, struct repair *repair, int *applied)
     return status;
 }
 
-enum status schema_next_index(struct db *db, struct db_rows **rows)
+enum status schema_next_index(struct db *db, const char *only, struct db_rows **rows)
 {
-    return query_schema(db, schema_next_index_sql, rows);
+    return drop_if_empty(db_query(db, SQL(schema_next_index, .only = TEXT(only)), rows), rows);
+}
+
+enum status schema_early_index(struct db *db, struct db_rows **rows)
+{
+    return query_schema(db, schema_early_index_sql, rows);
 }
 
 enum status schema_explain_denial(struct db *db, struct db_rows **rows)

@@ -6,6 +6,7 @@
 -- name: schema_next_index
 -- Returns the next statement towards the indexes that migrations leave out on large tables; null if
 -- all are complete or being built. An interrupted build leaves an invalid index, which is dropped first.
+-- $only: the name of one index; null for all.
 SELECT min(CASE
          WHEN made IS NULL
          THEN format('CREATE INDEX CONCURRENTLY %s ON %s.%s %s', name, place, on_table, definition)
@@ -31,6 +32,16 @@ SELECT min(CASE
        CROSS JOIN LATERAL (SELECT relnamespace::regnamespace::text AS place) AS schema
        CROSS JOIN to_regclass(place || '.' || name) AS made
        LEFT JOIN pg_index ON indexrelid = made
+ WHERE name = coalesce($only, name)
+
+-- name: schema_early_index
+-- with: session
+-- Returns the index that a pending migration needs, so as not to read a large inbox under its lock. Migration 046,
+-- which adds is_parked, looks for receipts without purged_digest.
+SELECT 'webhook_inbox_retention'
+  FROM pg_attribute
+ WHERE attrelid = to_regclass(concat(quote_ident($schema) || '.', 'webhook_inbox')) AND pg_relation_size(attrelid) >= 8388608
+HAVING bool_or(attname = 'purged_digest') AND NOT bool_or(attname = 'is_parked')
 
 -- name: schema_denial
 -- with: session

@@ -119,25 +119,37 @@ static enum status explain_failure(struct db *db, enum status status)
     return status;
 }
 
-/* Builds the index that the migration of a large table leaves out: building may take minutes. */
-static enum status build_index(struct db *db)
+/* Builds the index that the migration of a large table leaves out: building may take minutes.
+ * only: the index of build_early_index; NULL: all. */
+static enum status build_index(struct db *db, const char *only)
 {
     struct db_rows *rows;
-    enum status status = schema_next_index(db, &rows);
+    enum status status = schema_next_index(db, only, &rows);
 
     while (status == ST_OK && rows != NULL) {
         const char *step = db_value(rows, 0, DB_ONLY_COLUMN);
 
         fprintf(stderr, "hookonce: deliveries continue during %s\n", step);
         status = db_script(db, step);
-        if (status != ST_OK)
+        if (status != ST_OK && only == NULL)
             cmd_fail(status, "%s\nThe schema is usable, but listing is slow until this has run: %s",
                      db_error(db), step);
         db_rows_free(rows);
         if (status == ST_OK)
-            status = schema_next_index(db, &rows);
+            status = schema_next_index(db, only, &rows);
     }
     return status;
+}
+
+/* The migrations work without this index, so a failure is left to them and to build_index, which
+ * meet its cause again and explain it. */
+static void build_early_index(struct db *db)
+{
+    struct db_rows *rows = NULL;
+
+    if (schema_early_index(db, &rows) == ST_OK && rows != NULL)
+        build_index(db, db_value(rows, 0, DB_ONLY_COLUMN));
+    db_rows_free(rows);
 }
 
 /* Prints what was repaired, the schema version, and after an upgrade the previous one. */
@@ -187,8 +199,10 @@ static enum status migrate(struct db *db, const struct cmd *cmd, struct migrate_
     struct repair repair = {.recreate = options.recreate};
     int applied;
     bool advanced = false;
-    enum status status = schema_migrate(db, &repair, &applied);
+    enum status status;
 
+    build_early_index(db);
+    status = schema_migrate(db, &repair, &applied);
     if (status == ST_REFUSED)
         return report_obstacle(&repair);
     if (status != ST_OK)
@@ -203,7 +217,7 @@ static enum status migrate(struct db *db, const struct cmd *cmd, struct migrate_
         puts(RESTORE_NOTICE);
     if (status == ST_OK)
         status = requeue(db);
-    return status == ST_OK ? build_index(db) : status;
+    return status == ST_OK ? build_index(db, NULL) : status;
 }
 
 enum status migrate_tables(struct db *db, const struct cmd *cmd, struct migrate_options options)
