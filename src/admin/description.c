@@ -163,6 +163,33 @@ static void note_dispatcher(struct db *db, struct description *d)
                    "the forwards wait until one runs"));
 }
 
+/* count: how many messages the action queues for the sink, which may be NULL. */
+static void note_turns(const struct conf_sink *sink, int64_t count, struct description *d)
+{
+    if (sink != NULL && conf_sink_takes_turns(sink) && count > 1)
+        add(d, false,
+            "%s %s sends one at a time (concurrency = 1): live %s will wait behind these %" PRId64,
+            conf_sink_noun(sink), sink->name, sink->forwarded != NULL ? "events" : "messages",
+            count);
+}
+
+/* The same for the messages that are sent again: to the named sink, or to all if that is NULL. */
+static enum status note_turns_of(struct db *db, const struct conf *conf, const char *ids,
+                                 const char *sink, struct description *d)
+{
+    enum { SINK, MESSAGES };
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    if (conf == NULL || ids == NULL)
+        return ST_OK;
+    status = db_query(db, SQL(description_by_sink, .ids = TEXT(ids), .sink = TEXT(sink)), &rows);
+    for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++)
+        note_turns(conf_sink(conf, db_value(rows, row, SINK)), db_number(rows, row, MESSAGES), d);
+    db_rows_free(rows);
+    return status;
+}
+
 /* Events. */
 
 static void note_forwards(const struct events_change *change, struct description *d)
@@ -247,6 +274,8 @@ enum status describe_events(struct db *db, const struct conf *conf,
     if (status == ST_OK && change->action == EVENTS_RETRY_IGNORED && conf != NULL &&
         !change->handler_only)
         status = note_unforwarded(db, conf, d);
+    if (status == ST_OK)
+        status = note_turns_of(db, conf, change->forwards.ids, NULL, d);
     if (status != ST_OK)
         return status;
     /* A pause also explains why nothing is selected. */
@@ -415,6 +444,8 @@ enum status describe_messages(struct db *db, enum message_action action,
     if (status == ST_OK && by_period && selection->count > 0)
         status = note_order(db, filter, d);
     if (status == ST_OK)
+        status = note_turns_of(db, filter->conf, selection->keys, filter->sink, d);
+    if (status == ST_OK)
         note_holds(db, (struct work){.ids = selection->keys, .sink = filter->sink}, d);
     return status;
 }
@@ -436,6 +467,7 @@ void describe_backfill(struct db *db, const struct backfill *backfill, struct de
             "%s: if that is the same application under another name, it applies them again, "
             "because their keys differ",
             backfill->elsewhere);
+    note_turns(sink, backfill->missing, d);
     note_holds(db, (struct work){.endpoint = sink->forwarded->name, .sink = sink->name}, d);
     note_dispatcher(db, d);
 }

@@ -105,3 +105,12 @@ SELECT name FROM hookonce_sinks AS s, LATERAL (
          FROM hookonce_queue WHERE sink = split_part(s.name, '/', 1) LIMIT 1) AS first (section)
  WHERE paused_at IS NOT NULL AND section = coalesce(split_part($endpoint, '/', 1), section)
  ORDER BY 1 LIMIT 5
+
+-- name: description_by_sink
+-- Counts the messages $ids for each sink that gets them again: $sink, or else those that have or await them.
+SELECT name, count(DISTINCT id)
+  FROM outbox, unnest(CASE WHEN coalesce(sink, $sink) IS NOT NULL THEN ARRAY[coalesce(sink, split_part($sink, '/', 1))]
+                           WHEN published_at IS NOT NULL THEN delivered_to || skipped_sinks
+                           ELSE ARRAY(SELECT q.sink FROM hookonce_queue AS q WHERE message_id = outbox.id) END) AS name
+ WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
+ GROUP BY name ORDER BY name

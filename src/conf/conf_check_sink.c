@@ -392,6 +392,24 @@ static void note_simultaneous(struct conf_reader *r, const struct conf_endpoint 
     }
 }
 
+static void note_shared_turn(struct conf_reader *r, const struct conf_endpoint *e)
+{
+    char note[CONF_ERROR_MAX];
+
+    for (int i = 0; e->has_tenants && i < e->forwards.count; i++) {
+        const struct conf_sink *sink = e->forwards.sinks[i];
+
+        if (!conf_sink_takes_turns(sink))
+            continue;
+        snprintf(note, sizeof(note),
+                 "concurrency = 1 in [%s %s] applies to all tenants together, so one tenant's slow "
+                 "route can delay the others. A higher concurrency with order = all sends one "
+                 "event at a time for each tenant",
+                 conf_sink_section(sink), sink->name);
+        conf_note(r, e->forwards.written[i].line, note);
+    }
+}
+
 static void note_several_secrets(struct conf_reader *r, const struct conf_endpoint *e)
 {
     char note[CONF_ERROR_MAX];
@@ -472,6 +490,7 @@ void conf_note_requests(struct conf_reader *r, const struct conf_endpoint *e)
     note_unsigned(r, e);
     note_signed_url(r, e);
     note_simultaneous(r, e);
+    note_shared_turn(r, e);
     note_several_secrets(r, e);
     for (int i = 0; i < e->forwards.count; i++) {
         if (e->forwards.sinks[i]->latest)
