@@ -22,6 +22,9 @@ struct sink_backlog {
     int64_t retrying;
     int64_t dead;
     int64_t oldest_seconds; /* of the oldest message that is neither dead-lettered nor blocked */
+    /* The messages that only wait for their turn, without tests: their number, the longest wait and
+     * the lowest id. */
+    int64_t pending, pending_seconds, first_pending;
 };
 /* Totals the queue in one pass, and fills in one entry for each configured sink; conf may be NULL.
  * tenant: SECTION/TENANT, to count only its forwards; or NULL.

@@ -29,7 +29,10 @@ WITH unsent AS MATERIALIZED (
   SELECT unnest(coalesce(replay_sinks, ARRAY[sink])) AS sink, aggregate_type, array_to_string(finished_sinks, ' ') AS finished_sinks,
          CASE WHEN NOT queued THEN event_type END AS event_type, sum(count) AS count,
          sum(count) FILTER (WHERE event_state = STATE_RETRYING) AS retrying, sum(count) FILTER (WHERE state = STATE_DEAD) AS dead,
-         min(since) FILTER (WHERE state NOT IN (STATE_DEAD, STATE_BLOCKED)) AS since
+         min(since) FILTER (WHERE state NOT IN (STATE_DEAD, STATE_BLOCKED)) AS since,
+         sum(count) FILTER (WHERE state = STATE_PENDING AND NOT test) AS pending,
+         min(since) FILTER (WHERE state = STATE_PENDING AND NOT test) AS pending_since,
+         min(first) FILTER (WHERE state = STATE_PENDING AND NOT test) AS first_pending
     FROM unsent WHERE routing IS NULL GROUP BY unsent.sink, replay_sinks, 2, 3, 4
 ), by_routing AS (
   SELECT sink, withheld, sum(count) AS count, min(since) AS since, max(latest) AS latest
@@ -90,7 +93,7 @@ SELECT jsonb_strip_nulls(jsonb_build_object(
 -- routed yet, only the configuration can tell the sink, from the three columns after it.
 (SELECT * FROM jsonb_to_recordset($totals::jsonb -> 'sinks')
                AS totals (sink text, aggregate_type text, event_type text, finished_sinks text, count bigint, retrying bigint,
-                          dead bigint, since timestamptz))
+                          dead bigint, since timestamptz, pending bigint, pending_since timestamptz, first_pending bigint))
 
 -- name: backlog_routed
 -- with: backlog

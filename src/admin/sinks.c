@@ -40,7 +40,10 @@ enum {
     RETRYING,
     DEAD_LETTERED,
     OLDEST_SECONDS,
-    SINK
+    SINK,
+    PENDING,
+    PENDING_SECONDS,
+    FIRST_PENDING
 };
 
 static bool is_for(const struct conf_sink *sink, const struct db_rows *rows, int row)
@@ -64,6 +67,11 @@ static void sum_up(const struct conf_sink *sink, const struct db_rows *rows,
         sum->dead += db_number(rows, row, DEAD_LETTERED);
         if (db_number(rows, row, OLDEST_SECONDS) > sum->oldest_seconds)
             sum->oldest_seconds = db_number(rows, row, OLDEST_SECONDS);
+        sum->pending += db_number(rows, row, PENDING);
+        if (db_number(rows, row, PENDING_SECONDS) > sum->pending_seconds) {
+            sum->pending_seconds = db_number(rows, row, PENDING_SECONDS);
+            sum->first_pending = db_number(rows, row, FIRST_PENDING);
+        }
     }
 }
 

@@ -3,7 +3,8 @@
 -- name: sinks_backlog
 -- with: backlog
 SELECT aggregate_type, event_type, coalesce(finished_sinks, ''), count, retrying, dead,
-       greatest(extract(epoch FROM now() - since), 0)::bigint, sink
+       greatest(extract(epoch FROM now() - since), 0)::bigint, sink, pending,
+       greatest(extract(epoch FROM now() - pending_since), 0)::bigint, first_pending
   FROM :backlog_sinks AS totals
 
 -- name: sinks_libraries

@@ -236,15 +236,6 @@ static struct sink_backlog backlog_of_sink(const struct health *h, const char *n
     return (struct sink_backlog){.oldest_seconds = h->conf == NULL ? h->queues.unsent_seconds : 0};
 }
 
-/* A backlog's oldest message may be a test, so its age counts only up to that of the oldest real
- * message. */
-static enum severity severity_of_backlog(const struct health *h, int64_t seconds)
-{
-    int64_t oldest = h->queues.real.seconds;
-
-    return severity_of_age(h, seconds < oldest ? seconds : oldest);
-}
-
 static void evaluate_hold(struct health *h, const struct sink_hold *hold,
                           struct sink_backlog backlog)
 {
@@ -286,101 +277,6 @@ static enum status evaluate_holds(struct health *h, struct db *db)
     return ST_OK;
 }
 
-/* A failing or stopped sink explains why messages are late. They get no finding of their own if the
- * sink's is at least as severe. */
-static bool delay_is_explained(const struct health *h, enum severity severity)
-{
-    static const enum finding_code causes[] = {FINDING_MESSAGES_RETRYING, FINDING_SINK_PAUSED,
-                                               FINDING_SINK_GONE, FINDING_MESSAGES_ORPHANED};
-
-    for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
-        const struct finding *f = findings_find(&h->findings, causes[i], NULL);
-
-        if (f != NULL && f->severity >= severity)
-            return true;
-    }
-    return false;
-}
-
-/* Returns whether a finding already says why these very forwards wait. */
-static bool has_own_cause(const struct health *h, const struct finding *late)
-{
-    for (int i = 0; i < h->findings.count; i++) {
-        const struct finding *f = &h->findings.of[i];
-
-        if (f->code == FINDING_ENDPOINT_PAUSED
-                ? finding_concerns(f, late->endpoint)
-                : f->sink == late->sink && f->code != FINDING_MESSAGES_DEAD)
-            return true;
-    }
-    return false;
-}
-
-/* Returns whether untried messages wait for a sink that only concurrency = 1 slows down. */
-static bool waits_for_turns(const struct conf_sink *sink, struct sink_backlog backlog)
-{
-    return conf_sink_takes_turns(sink) && sink->rate.count == 0 &&
-           backlog.unsent > backlog.dead + backlog.retrying;
-}
-
-/* sink: one that takes forwards; NULL for all other messages. slowest: the index of the sink of the
- * backlog's oldest message, or -1 if that is not known. */
-static void evaluate_delay(struct health *h, const char *sink, int slowest,
-                           struct sink_backlog backlog)
-{
-    const struct queue_stats *q = &h->queues;
-    const char *what = sink != NULL ? "forwards" : "messages";
-    int64_t seconds =
-        backlog.oldest_seconds < q->unsent_seconds ? backlog.oldest_seconds : q->unsent_seconds;
-    struct finding late = {.code = FINDING_MESSAGES_OVERDUE,
-                           .subject = "outbox",
-                           .count = backlog.unsent - backlog.dead,
-                           .severity = severity_of_backlog(h, seconds),
-                           .since = h->now - seconds};
-
-    rule_set_forward(h, &late, sink);
-    if (late.count <= 0 || late.severity == SEVERITY_OK ||
-        (delay_is_explained(h, late.severity) && (sink == NULL || has_own_cause(h, &late))))
-        return;
-    if (q->dispatchers == 0 && !health_has_cron(h)) {
-        findings_add(&h->findings, &late, "%s are unsent and no dispatcher is running", what);
-    } else if (slowest >= 0 && waits_for_turns(&h->conf->sinks[slowest], h->sinks[slowest])) {
-        late.remedy = REMEDY_CONFIG;
-        late.advice =
-            "make the route faster, or raise concurrency and set order to keep related events apart";
-        if (sink == NULL)
-            late.advice =
-                "make the receiver faster, or raise concurrency; each aggregate keeps its order";
-        findings_add(&h->findings, &late,
-                     "%s are unsent: %s cannot keep up with one event at a time (see %s)", what,
-                     sink != NULL ? "the route" : h->sinks[slowest].name,
-                     sink != NULL ? "concurrency and order" : "concurrency");
-    } else {
-        findings_add(&h->findings, &late, "%s are unsent", what);
-    }
-}
-
-static void evaluate_outbox(struct health *h)
-{
-    struct sink_backlog others = health_other_messages(h);
-    int slowest = -1;
-
-    if (h->conf == NULL)
-        others.oldest_seconds = h->queues.unsent_seconds;
-    for (int i = 0; h->conf != NULL && i < h->sink_count; i++) {
-        const struct conf_endpoint *source = h->conf->sinks[i].forwarded;
-
-        if (source != NULL && pauses_find(h->pauses, source->name) < 0) {
-            evaluate_delay(h, h->sinks[i].name, i, h->sinks[i]);
-        } else if (source == NULL && h->sinks[i].oldest_seconds > others.oldest_seconds) {
-            others.oldest_seconds = h->sinks[i].oldest_seconds;
-            slowest = i;
-        }
-    }
-    if (!conf_only_forwards(h->conf))
-        evaluate_delay(h, NULL, slowest, others);
-}
-
 static void classify_unrouted(struct health *h, struct finding *f, const struct db_rows *rows,
                               int row)
 {
@@ -403,9 +299,9 @@ enum status evaluate_queues(struct health *h, struct db *db)
     if (status != ST_OK)
         return status;
     evaluate_due_events(h);
-    evaluate_outbox(h);
+    status = evaluate_delays(h, db);
     /* On a site that only forwards, handlers' messages are expected to match no sink. */
-    if (h->queues.real.unrouted > 0 && !conf_only_forwards(h->conf))
+    if (status == ST_OK && h->queues.real.unrouted > 0 && !conf_only_forwards(h->conf))
         status = rule_run(h, db, queues_unrouted_types_sql, NULL, classify_unrouted);
     return status == ST_OK ? evaluate_reviews(h, db) : status;
 }

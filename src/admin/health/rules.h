@@ -49,6 +49,9 @@ bool health_has_provider(const struct health *h, const char *provider);
 
 enum severity severity_of(int64_t value, int64_t warning, int64_t critical);
 enum severity severity_of_age(const struct health *h, int64_t seconds);
+/* A backlog's oldest message may be a test, so its age counts only up to that of the oldest real
+ * message. */
+enum severity severity_of_backlog(const struct health *h, int64_t seconds);
 /* Reviews and dead letters share a threshold, which applies to their total. */
 enum severity severity_of_reviews(const struct health *h);
 
@@ -82,6 +85,8 @@ enum status evaluate_purge(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_standby(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_daemons(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_background(struct health *h, struct db *db) MUST_CHECK;
+/* A part of evaluate_queues, after the findings about failures and holds. */
+enum status evaluate_delays(struct health *h, struct db *db) MUST_CHECK;
 /* Assigns the findings about sinks to their endpoints, so it comes last. */
 enum status evaluate_forward_status(struct health *h, struct db *db) MUST_CHECK;
 

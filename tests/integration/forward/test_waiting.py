@@ -76,7 +76,7 @@ class Waiting(Forward):
         self.assertEqual(self.db.count("hookonce_queue"), 1)
         self.assertTrue(HOUR <= self.longest_wait() < 2 * HOUR, "routing keeps the time")
 
-    def test_route_that_cannot_keep_up(self):
+    def test_idle_route_is_not_blamed(self):
         self.forward()
         self.deliver(event("1"))
         simulated_time.age(self.db, HOUR)
@@ -85,10 +85,7 @@ class Waiting(Forward):
         self.db.sql("INSERT INTO hookonce_pauses (endpoint, paused_by) VALUES ('billing', 'anna')")
         self.dispatch()  # a scheduled run that leaves the event
         self.db.sql("DELETE FROM hookonce_pauses")
-        self.assertRegex(*self.overdue(), r"the route cannot keep up.*\(see concurrency and order\).*raise concurrency and set order")
-        for keys in (), ("concurrency = 1", "rate = 1/min"):
-            self.forward(*keys)
-            self.assertNotIn("concurrency", *self.overdue())
+        self.assertNotIn("concurrency", *self.overdue())
 
 
 class Tenants(Forward):
@@ -99,6 +96,22 @@ class Tenants(Forward):
                 f.write(hook.SECRET)
         self.configure("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\nforward = app\n%s"
                        % (self.dir, self.sink("app", *keys)))
+
+    @hook.long
+    def test_config_notes_that_one_tenant_can_delay_the_others(self):
+        self.shops("ab", "concurrency = 1")
+        run = self.operator("config")
+        self.assertIn("one tenant's slow route can delay the others", run.stdout + run.stderr)
+
+    @hook.long
+    def test_advice_of_that_note_keeps_tenants_apart(self):
+        self.shops("ab", "concurrency = 16", "order = all")
+        run = self.operator("config")
+        self.assertNotIn("delay the others", run.stdout + run.stderr)
+        for name in "a1", "a2", "b1", "b2":
+            self.deliver(event(name), path="/" + name[0])
+        self.app.answer = lambda request: 500 if request.headers["Hookonce-Event-Id"] == "a1" else 200
+        self.assertEqual(set(self.sent()), {"a1", "b1", "b2"})
 
     def test_served_in_turn_from_the_one_that_has_waited_longest(self):
         self.shops("abcd", "concurrency = 1")

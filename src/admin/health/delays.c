@@ -1,0 +1,234 @@
+/* The finding about forwards and messages that are overdue, with the cause of their delay. */
+#include "rules.h"
+
+#include "admin/forward_status.h"
+#include "admin/health/delays.sql.h"
+#include "admin/sql.h"
+#include "conf/tenant.h"
+
+enum { RECENT_SECONDS = 120 }; /* cron runs once a minute at best */
+
+enum cause {
+    CAUSE_UNKNOWN,
+    CAUSE_NO_DISPATCHER,
+    CAUSE_CRON_LATE,
+    CAUSE_THROTTLED,
+    CAUSE_FAILURES, /* the sink accepts nothing, and its time goes to attempts that fail */
+    CAUSE_BUSY      /* only concurrency = 1 slows the sink down */
+};
+
+enum severity severity_of_backlog(const struct health *h, int64_t seconds)
+{
+    int64_t oldest = h->queues.real.seconds;
+
+    return severity_of_age(h, seconds < oldest ? seconds : oldest);
+}
+
+/* A failing or stopped sink explains why messages are late. They get no finding of their own if the
+ * sink's is at least as severe. */
+static bool delay_is_explained(const struct health *h, enum severity severity)
+{
+    static const enum finding_code causes[] = {FINDING_MESSAGES_RETRYING, FINDING_SINK_PAUSED,
+                                               FINDING_SINK_GONE, FINDING_MESSAGES_ORPHANED};
+
+    for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
+        const struct finding *f = findings_find(&h->findings, causes[i], NULL);
+
+        if (f != NULL && f->severity >= severity)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a finding already says why these very forwards wait. */
+static bool has_own_cause(const struct health *h, const struct finding *late)
+{
+    for (int i = 0; i < h->findings.count; i++) {
+        const struct finding *f = &h->findings.of[i];
+
+        if (f->code == FINDING_ENDPOINT_PAUSED
+                ? finding_concerns(f, late->endpoint)
+                : f->sink == late->sink && f->code != FINDING_MESSAGES_DEAD)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a pause or a 410 holds the sink, or some of its tenants. */
+static bool is_held(const struct health *h, const struct conf_sink *sink)
+{
+    for (int i = 0; i < h->findings.count; i++) {
+        const struct finding *f = &h->findings.of[i];
+
+        if (f->code == FINDING_ENDPOINT_PAUSED && sink->forwarded != NULL &&
+            finding_concerns(f, sink->forwarded->name))
+            return true;
+        if ((f->code == FINDING_SINK_PAUSED || f->code == FINDING_SINK_GONE) &&
+            tenant_selects(sink->name, f->subject))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the index of the sink whose pending messages have waited longest, although nothing holds
+ * them; -1 if there is none. forward: the only sink to consider; NULL: those of handlers' messages.
+ */
+static int longest_pending(const struct health *h, const struct conf_sink *forward)
+{
+    int longest = -1;
+
+    for (int i = 0; h->conf != NULL && i < h->sink_count; i++) {
+        const struct conf_sink *sink = &h->conf->sinks[i];
+        bool considered = forward != NULL ? sink == forward : sink->forwarded == NULL;
+
+        if (considered && h->sinks[i].pending > 0 && !is_held(h, sink) &&
+            (longest < 0 || h->sinks[i].pending_seconds > h->sinks[longest].pending_seconds))
+            longest = i;
+    }
+    return longest;
+}
+
+static enum cause cause_in_host(const struct health *h)
+{
+    if (h->queues.dispatchers > 0)
+        return CAUSE_UNKNOWN;
+    if (!health_has_cron(h))
+        return h->cron.ran_at != 0 && h->cron.needed ? CAUSE_CRON_LATE : CAUSE_NO_DISPATCHER;
+    return h->now - h->cron.ran_at > RECENT_SECONDS ? CAUSE_CRON_LATE : CAUSE_UNKNOWN;
+}
+
+/* activity: the row of delays_activity. One failed message that waits for its retry delays no
+ * other. */
+static enum cause cause_in_sink(const struct health *h, int i, const struct db_rows *activity)
+{
+    enum { SENDS, RETRIES, PROGRESSES };
+    const bool progresses = db_true(activity, 0, PROGRESSES);
+    const struct conf_sink *sink = &h->conf->sinks[i];
+    const struct sink_backlog *backlog = &h->sinks[i];
+
+    if (sink_holds_find(&h->holds, sink->name).state == SINK_THROTTLED)
+        return CAUSE_THROTTLED;
+    if (!progresses && (db_true(activity, 0, RETRIES) || backlog->retrying > 1))
+        return CAUSE_FAILURES;
+    if ((progresses || db_true(activity, 0, SENDS)) && conf_sink_takes_turns(sink) &&
+        sink->rate.count == 0 && severity_of_age(h, backlog->pending_seconds) != SEVERITY_OK)
+        return CAUSE_BUSY;
+    return CAUSE_UNKNOWN;
+}
+
+/* receiver: what the finding calls the sink. */
+static void report(struct health *h, struct finding *late, enum cause cause, const char *receiver)
+{
+    const bool forwards = late->sink != NULL;
+    const char *what = forwards ? "forwards" : "messages";
+    char cron[HEALTH_CRON_TEXT_MAX];
+
+    switch (cause) {
+    case CAUSE_UNKNOWN:
+        findings_add(&h->findings, late, "%s are unsent", what);
+        break;
+    case CAUSE_NO_DISPATCHER:
+        findings_add(&h->findings, late, "%s are unsent and no dispatcher is running", what);
+        break;
+    case CAUSE_CRON_LATE:
+        late->advice =
+            "have the cron job run more often, or look in its log for why it has stopped";
+        findings_add(&h->findings, late,
+                     "%s are unsent: cron is late (%s), and no dispatcher is running", what,
+                     health_cron_text(h, cron));
+        break;
+    case CAUSE_THROTTLED:
+        late->advice = "wait, or raise the receiver's rate limit";
+        findings_add(&h->findings, late, "%s are unsent: %s has asked hookonce to slow down", what,
+                     receiver);
+        break;
+    case CAUSE_FAILURES:
+        late->advice = "fix the cause of the failures; hookonce then catches up by itself";
+        findings_add(&h->findings, late,
+                     "%s are unsent: they wait behind others that are failing at %s", what,
+                     receiver);
+        break;
+    case CAUSE_BUSY:
+        late->remedy = REMEDY_CONFIG;
+        late->advice =
+            forwards
+                ? "make the route faster, or raise concurrency and set order to keep related events apart"
+                : "make the receiver faster, or raise concurrency; each aggregate keeps its order";
+        findings_add(&h->findings, late,
+                     "%s are unsent: %s cannot keep up with one event at a time (see %s)", what,
+                     receiver, forwards ? "concurrency and order" : "concurrency");
+        break;
+    }
+}
+
+/* i: the result of longest_pending. */
+static enum status report_with_cause(struct health *h, struct db *db, struct finding *late, int i)
+{
+    enum cause cause = cause_in_host(h);
+    struct db_rows *activity = NULL;
+    enum status status;
+
+    if (cause != CAUSE_UNKNOWN || i < 0) {
+        report(h, late, cause, "");
+        return ST_OK;
+    }
+    status = sql_query(db,
+                       SQL(delays_activity, .sink = TEXT(h->sinks[i].name),
+                           .first_pending = INT(h->sinks[i].first_pending),
+                           .seconds = INT(RECENT_SECONDS)),
+                       &activity);
+    if (status == ST_OK)
+        report(h, late, cause_in_sink(h, i, activity),
+               late->sink != NULL ? "the route" : h->sinks[i].name);
+    db_rows_free(activity);
+    return status;
+}
+
+/* Makes the finding stand for count messages, the oldest of which has waited so long. Returns
+ * whether they are overdue. */
+static bool measure(const struct health *h, struct finding *late, int64_t count, int64_t seconds)
+{
+    if (seconds > h->queues.unsent_seconds)
+        seconds = h->queues.unsent_seconds;
+    late->count = count;
+    late->severity = severity_of_backlog(h, seconds);
+    late->since = h->now - seconds;
+    return count > 0 && late->severity != SEVERITY_OK;
+}
+
+/* forward: a sink that takes forwards; NULL for all other messages. */
+static enum status evaluate_delay(struct health *h, struct db *db, const struct conf_sink *forward,
+                                  struct sink_backlog backlog)
+{
+    struct finding late = {.code = FINDING_MESSAGES_OVERDUE, .subject = "outbox"};
+    const int i = longest_pending(h, forward);
+    bool overdue = measure(h, &late, backlog.unsent - backlog.dead, backlog.oldest_seconds);
+
+    if (forward != NULL)
+        rule_set_forward(h, &late, forward->name);
+    /* Another finding does not cover the messages that only wait for their turn. */
+    if (overdue && delay_is_explained(h, late.severity) &&
+        (forward == NULL || has_own_cause(h, &late)))
+        overdue = i >= 0 && measure(h, &late, h->sinks[i].pending, h->sinks[i].pending_seconds);
+    return overdue ? report_with_cause(h, db, &late, i) : ST_OK;
+}
+
+enum status evaluate_delays(struct health *h, struct db *db)
+{
+    struct sink_backlog others = health_other_messages(h);
+    enum status status = ST_OK;
+
+    if (h->conf == NULL)
+        others.oldest_seconds = h->queues.unsent_seconds;
+    for (int i = 0; status == ST_OK && h->conf != NULL && i < h->sink_count; i++) {
+        const struct conf_sink *sink = &h->conf->sinks[i];
+
+        if (sink->forwarded != NULL && pauses_find(h->pauses, sink->forwarded->name) < 0)
+            status = evaluate_delay(h, db, sink, h->sinks[i]);
+        else if (sink->forwarded == NULL && h->sinks[i].oldest_seconds > others.oldest_seconds)
+            others.oldest_seconds = h->sinks[i].oldest_seconds;
+    }
+    if (status == ST_OK && !conf_only_forwards(h->conf))
+        status = evaluate_delay(h, db, NULL, others);
+    return status;
+}

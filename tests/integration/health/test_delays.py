@@ -1,0 +1,127 @@
+"""Guarantee 9: the check names the real cause of a delay, and the commands that cause one say so first."""
+import json
+import threading
+
+import hook
+import simulated_time
+from dispatch_case import SECRET, put
+from forward_case import STRIPE, Forward, event
+from simulated_time import HOUR
+
+
+class Delays(Forward):
+    def overdue(self):
+        findings = json.loads(self.operator("causes", "--json", env=hook.environment()).stdout)
+        return [(f["count"], f["error"] + "; " + f["advice"]) for f in findings if f["code"] == "messages_overdue"]
+
+    def queue(self, *names):
+        for name in names:
+            self.deliver(event(name))
+
+    def overdue_during_first_attempt(self):
+        seen, first = [], threading.Lock()
+
+        def look(_):
+            if first.acquire(blocking=False):
+                seen.extend(self.overdue())
+            return 200
+        self.app.answer = look
+        self.dispatch()
+        return seen
+
+    def fail_once(self, *names):
+        self.app.answer = lambda _: 500
+        self.queue(*names)
+        self.dispatch()
+        self.db.sql("UPDATE hookonce_queue SET available_at = now() + interval '1 day', outage = NULL")
+
+    def test_cron_is_late(self):
+        self.forward("concurrency = 1")
+        self.dispatch()
+        self.queue("1")
+        for seconds in HOUR // 2, 2 * HOUR:
+            simulated_time.age(self.db, seconds)
+            (_, text), = self.overdue()
+            self.assertRegex(text, r"cron is late \(the last scheduled run was .* ago\)")
+            self.assertNotIn("concurrency", text)
+
+    @hook.long
+    def test_route_is_busy(self):
+        for n, (keys, busy) in enumerate(((["concurrency = 1"], True), (["concurrency = 2"], False), (["concurrency = 1", "rate = 100/s"], False))):
+            self.forward(*keys)
+            self.queue(*("%d_%d" % (n, i) for i in range(3)))
+            simulated_time.age(self.db, HOUR)
+            texts = str(self.overdue_during_first_attempt())
+            self.assertEqual(("the route cannot keep up" in texts, "raise concurrency" in texts), (busy, busy), texts)
+
+    @hook.long
+    def test_route_is_busy_between_two_attempts(self):
+        def pause(_):
+            self.db.sql("INSERT INTO hookonce_pauses (endpoint, paused_by) VALUES ('billing', 'anna')")
+            return 200
+        self.forward("concurrency = 1")
+        self.queue("1", "2", "3")
+        simulated_time.age(self.db, HOUR)
+        self.app.answer = pause
+        self.dispatch()
+        self.db.sql("DELETE FROM hookonce_pauses")
+        self.assertIn("cannot keep up", str(self.overdue()))
+
+    @hook.long
+    def test_failing_event_hides_no_backlog(self):
+        self.forward("concurrency = 1")
+        self.fail_once("bad")
+        simulated_time.age(self.db, HOUR)
+        self.queue("1", "2", "3")
+        self.assertEqual(self.overdue(), [], "the others have their own age")
+        simulated_time.age(self.db, HOUR)
+        self.assertEqual([count for count, _ in self.overdue()], [3])
+        self.cli("forward", "pause", "app")
+        self.assertEqual(self.overdue(), [], "the pause has its own finding")
+
+    @hook.long
+    def test_failing_message_hides_no_backlog(self):
+        self.configure(STRIPE + self.sink("crm", SECRET, "concurrency = 1"))
+        put(self.db, "in_bad", "A")
+        self.fail_once()
+        put(self.db, "in_1", "A")
+        simulated_time.age(self.db, HOUR)
+        self.assertEqual([count for count, _ in self.overdue()], [1])
+
+    @hook.long
+    def test_events_are_failing(self):
+        self.forward("concurrency = 1")
+        self.fail_once("bad1", "bad2")
+        self.queue("1", "2")
+        simulated_time.age(self.db, HOUR)
+        (_, text), = self.overdue_during_first_attempt()
+        self.assertIn("behind others that are failing", text)
+        self.assertNotIn("concurrency", text)
+
+    @hook.long
+    def test_backfill_and_mass_retry_say_that_live_events_wait(self):
+        def says(*command):
+            for concurrency in 16, 1:
+                self.forward("concurrency = %d" % concurrency)
+                said = self.operator(*command, "--dry-run").stderr
+                self.assertEqual("live events will wait behind these 2" in said, concurrency == 1, (command, said))
+        self.configure(STRIPE)
+        for name in "1", "2":
+            self.deliver(event(name), "ignored")
+        says("forward", "app", "--since", "1d")
+        self.fail_once("bad1", "bad2")
+        says("retry")
+        says("forward", "retry")
+        self.assertNotIn("live events", self.operator("retry", "bad1", "--dry-run").stderr)
+        self.app.answer = lambda _: 200
+        self.cli("retry", "--yes")
+        self.dispatch()
+        says("forward", "replay", "--forward", "app", "--since", "1d")
+
+    @hook.long
+    def test_mass_retry_of_messages(self):
+        self.configure(STRIPE + self.sink("crm", SECRET, "concurrency = 1"))
+        for invoice in "in_1", "in_2":
+            put(self.db, invoice, "A")
+        self.fail_once()
+        self.assertIn("live messages will wait behind these 2", self.operator("outbox", "retry", "--dry-run").stderr)
