@@ -3,7 +3,8 @@
  *   load -n N -c C [-m MODE] [-r SEED] [-k SECRET] [-e FILE] HOST:PORT PATH
  *   load ... SOCKET PATH          FastCGI straight to a Unix socket, a connection for each
  * MODE: new; forged; repeat, the same hundred events again and again; ignored; bound, the type of
- * bound.sql; mix, 70% ignored, 20% bound and 10% duplicates. Prints one line of JSON. */
+ * bound.sql; mix, 70% ignored, 20% bound and 10% duplicates. tenants is like new, but replaces the
+ * last character of PATH with each of the letters a to p. Prints one line of JSON. */
 #define _GNU_SOURCE
 #include "common/clock.h"
 #include "common/digest.h"
@@ -23,11 +24,19 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CONNECTIONS_MAX = 256, ANSWER = 4096, BODY_MAX = 60000, REPEATED = 100, ID = 24 };
+enum {
+    CONNECTIONS_MAX = 256,
+    ANSWER = 4096,
+    BODY_MAX = 60000,
+    REPEATED = 100,
+    TENANTS = 16,
+    ID = 24
+};
 
 static struct {
     int count, connections;
-    const char *mode, *secret, *address, *path;
+    const char *mode, *secret, *address;
+    char *path;
     bool fastcgi;
     struct sockaddr_storage peer;
     socklen_t peer_len;
@@ -175,6 +184,8 @@ static size_t make(char *to, int n, uint64_t seed, char *event_id, char *invoice
         n %= REPEATED;
     if (strcmp(load.mode, "mix") == 0 && n % 10 == 9)
         n -= 1 + n / 10 % 9;
+    if (strcmp(load.mode, "tenants") == 0)
+        load.path[strlen(load.path) - 1] = (char)('a' + n % TENANTS);
     memcpy(load.type, type_of(n), strlen(type_of(n)));
     write_id(event_id, seed * 1000003 + (uint64_t)n * 2);
     write_id(invoice_id, seed * 1000003 + (uint64_t)n * 2 + 1);
