@@ -6,8 +6,12 @@
 
 #include "inbox/statement.h"
 
-/* Runs up to DB_BATCH_MAX prepared items in their order. Each item begins a statement, unless it
- * has joins_previous. Each statement is a transaction, unless shares_commit makes them all one.
+/* Returns the first statement, from number `from` on, in which items[i] fits beside the items
+ * before it. All must be prepared. */
+int pipeline_first_fit(struct receive_item *const *items, int i, int from);
+
+/* Runs up to DB_BATCH_MAX prepared items in their order. Neighbours with the same statement number
+ * run as one list. Each statement is a transaction, unless shares_commit makes them all one.
  * Stops at the first failure and returns it. *committed counts the items before the failed
  * transaction, whose progress has been set. */
 enum status pipeline_commit(struct db *db, const struct db_limits *limits,

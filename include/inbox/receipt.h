@@ -34,13 +34,13 @@ struct receipt {
     enum receipt_row row;
     int attempt;      /* with ROW_CLAIMED; otherwise 0 */
     bool had_handler; /* a handler has failed on it, so without one it is parked, not ignored */
+    bool test;        /* may be test traffic, which its outbox messages must inherit */
 
     /* With ROW_NEW: */
     const char *request; /* the request context in JSON; NULL: none */
     const char *rules;   /* for a duplicate with a different body (redelivery.h); NULL: none */
     bool forwards;       /* rules has the member "forward" (forward_rules.h) */
     bool ordered;        /* a forward may lock its aggregate until COMMIT */
-    bool test;           /* may be test traffic, which its outbox messages must inherit */
 };
 
 enum outcome {

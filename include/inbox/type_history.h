@@ -1,7 +1,7 @@
 /* type_history.h: how the last events of each endpoint and type were applied, for responders and
  * workers. It tells a batch which events need a transaction of their own, and which functions are
- * too slow for it. The receive statement looks up the bindings itself, so an outdated record costs
- * only time. A zeroed struct is empty. */
+ * too slow for it. The receive statement looks up bindings and triggers itself, so an outdated
+ * record costs only time. A zeroed struct is empty. */
 #ifndef HOOKONCE_TYPE_HISTORY_H
 #define HOOKONCE_TYPE_HISTORY_H
 
@@ -12,6 +12,7 @@
 struct type_record {
     uint32_t hash;        /* 0: unused */
     enum binding binding; /* as the last statement found it; BINDING_UNKNOWN after a failure */
+    bool fires_trigger;   /* a user's trigger, as the last batch found it */
     int last_us;          /* the function's last run; 0: none */
     int longest_us;       /* its longest recent run */
     uint32_t ran_at;      /* the low bits of clock_ms */

@@ -15,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DB_PARAMS_MAX 34
+#define DB_PARAMS_MAX 35
 #define DB_ERROR_MAX  512
 #define DB_WHY_MAX    480
 #define DB_BATCH_MAX  16
@@ -61,7 +61,6 @@ struct db_limits {
     bool trial;       /* a dry run: REPEATABLE READ, left open, never committed */
     bool by_index;    /* plan index scans even for tables that are small now */
     bool fixed_plan;  /* like by_index, but without bitmap scans, and planned once for a session */
-    bool own_plan;    /* never prepared, so that it is planned for its parameters' values */
     bool expendable;  /* writes nothing that must last, so its COMMIT needs no precautions */
 };
 

@@ -31,7 +31,6 @@ struct batch_item {
     struct type_record *type; /* NULL: no handler runs */
     const char *object;       /* the id of the object that its handler locks, or "" */
     bool may_be_slow;         /* it runs a function by itself, or locks an ordered forward */
-    int statement;            /* the place of its statement in the round trip */
     struct receive_item item;
 };
 
@@ -87,26 +86,16 @@ static bool prepare(struct batch_item *b)
     if (bound && (b->item.receipt.ordered || type_history_room(b->type) == 1))
         return false;
     b->item.functions = bound ? functions_for(b->type->binding) : FUNCTIONS_NONE;
+    b->item.fires_trigger = b->type != NULL && b->type->fires_trigger;
     b->may_be_slow = b->item.functions == FUNCTIONS_ANY || b->item.receipt.ordered;
     return item_prepare(&b->item) == ST_OK && !item_parks(&b->item);
-}
-
-/* Returns whether the last of the items fits beside the earlier ones that are in its statement. */
-static bool last_fits(struct batch_item *const *all, int last)
-{
-    for (int i = 0; i < last; i++) {
-        if (all[i]->statement == all[last]->statement &&
-            !items_can_share(&all[i]->item, &all[last]->item))
-            return false;
-    }
-    return true;
 }
 
 static int compare_items(const void *a, const void *b)
 {
     const struct batch_item *x = *(struct batch_item *const *)a,
                             *y = *(struct batch_item *const *)b;
-    int order = x->statement - y->statement;
+    int order = x->item.statement - y->item.statement;
 
     if (order == 0)
         order = strcmp(x->object, y->object);
@@ -117,14 +106,13 @@ static int compare_items(const void *a, const void *b)
  * object. Those that may be slow come last, in the order of their arrival. */
 static void form_statements(struct batch_item **all, int count)
 {
+    struct receive_item *items[DB_BATCH_MAX];
+
     for (int i = 0; i < count; i++) {
-        all[i]->statement = all[i]->may_be_slow ? count + i : 0;
-        while (!last_fits(all, i))
-            all[i]->statement++;
+        items[i] = &all[i]->item;
+        items[i]->statement = pipeline_first_fit(items, i, all[i]->may_be_slow ? count + i : 0);
     }
     qsort(all, (size_t)count, sizeof(struct batch_item *), compare_items);
-    for (int i = 1; i < count; i++)
-        all[i]->item.joins_previous = all[i]->statement == all[i - 1]->statement;
 }
 
 /* Copies of one event all wait for the same receipt, so giving up early would help none of them. */
@@ -183,8 +171,10 @@ static enum status commit_items(struct db *db, const struct db_limits *limits,
     for (int i = 0; i < *committed; i++) {
         if (items[i]->progress.stored)
             mark_stored(all[i]);
-        if (all[i]->type != NULL)
+        if (all[i]->type != NULL) {
             type_history_applied(all[i]->type, &items[i]->progress.run);
+            all[i]->type->fires_trigger = items[i]->progress.fires_trigger;
+        }
     }
     return status;
 }
@@ -194,8 +184,8 @@ static int split_statement(struct batch_item *const *all, int count)
 {
     int n = 1;
 
-    while (n < count && all[n]->item.joins_previous)
-        all[n++]->item.joins_previous = false;
+    for (; n < count && all[n]->item.statement == all[0]->item.statement; n++)
+        all[n]->item.statement = -n; /* a number that no neighbour has */
     return n;
 }
 

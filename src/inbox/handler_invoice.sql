@@ -12,7 +12,7 @@
 -- with: receive_endpoint receive_event invoice_event
 -- 1. What each new event says about its invoice. No two events here have the same invoice.
 , reported AS MATERIALIZED (
-    SELECT event_id, account, livemode, $invoice_id[i] AS id, $customer[i] AS customer, $status[i] AS status,
+    SELECT endpoint, event_id, account, livemode, $invoice_id[i] AS id, $customer[i] AS customer, $status[i] AS status,
            $amount[i] AS amount, $created[i] AS created, $currency[i] AS currency, $is_payment[i] AS is_payment
       FROM (SELECT *, array_position($event_id, event_id) AS i FROM receipt) AS numbered
      WHERE $invoice_id[i] IS NOT NULL
@@ -48,7 +48,7 @@
     SELECT id, 'payment', amount, currency, event_id
       FROM invoice JOIN reported USING (id)
      WHERE CASE WHEN is_payment AND invoice.status = 'void' OR reported.status = 'void' AND invoice.status = 'paid'
-                THEN NOT webhook_review($provider, $endpoint, event_id,
+                THEN NOT webhook_review($provider, endpoint, event_id,
                      CASE invoice.status WHEN 'void' THEN 'payment_for_void_invoice' ELSE 'void_for_paid_invoice' END,
                      jsonb_build_object('invoice_id', id, 'amount', amount, 'currency', currency))
                 ELSE is_payment AND amount > 0 AND invoice.status = 'paid' END
@@ -63,6 +63,6 @@
     SELECT 'Invoice', id, 'InvoicePaymentBooked',
            jsonb_build_object('invoice_id', id, 'amount', amount, 'currency', currency),
            'webhook:' || event_id || ':InvoicePaymentBooked',
-           $provider, $endpoint, event_id, (current_setting('hookonce.test', true) = event_id) IS TRUE
+           $provider, endpoint, event_id, (current_setting('hookonce.test', true) = event_id) IS TRUE
       FROM booking JOIN reported USING (id)
 )

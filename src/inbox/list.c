@@ -136,13 +136,11 @@ static void read_receipts(struct list_job *job, const struct db_rows *rows)
 }
 
 /* Runs the receive statement for the first element of each id that is not stored yet. again: they
- * were left out before, and have no receipt under an older id. The statement's cached plan is made
- * for a few events, and would take quadratic time for many. */
+ * were left out before, and have no receipt under an older id. */
 static enum status receive_elements(struct list_job *job, bool again)
 {
-    const bool is_long = job->count > DB_BATCH_MAX;
-    const struct db_limits limits = {
-        .lock_ms = again ? 0 : LOCK_MS, .by_index = is_long, .own_plan = is_long};
+    const struct db_limits limits = {.lock_ms = again ? 0 : LOCK_MS,
+                                     .by_index = job->count > DB_BATCH_MAX};
     const struct receive_item common = {.receipt = job->common, .functions = FUNCTIONS_NONE};
     struct statement list = {.list_request = job->common.request};
     struct db_rows *rows = NULL;
@@ -267,8 +265,10 @@ static int apply_pipelined(struct list_job *job, int count)
     int n = 0, committed = 0;
 
     for (struct parsed *p = job->window;
-         n < count && p->plan.mode == PLAN_AUTO && item_prepare(&p->item) == ST_OK; p++)
+         n < count && p->plan.mode == PLAN_AUTO && item_prepare(&p->item) == ST_OK; p++) {
+        p->item.statement = n;
         items[n++] = &p->item;
+    }
     if (n > 0)
         pipeline_commit(job->db, &limits, items, n, false, &committed);
     for (int i = 0; i < committed; i++) {

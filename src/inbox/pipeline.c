@@ -41,6 +41,22 @@ int pipeline_work_for(const struct event_progress *event, enum action action)
     return whom;
 }
 
+static bool fits(struct receive_item *const *items, int i, int statement)
+{
+    for (int other = 0; other < i; other++) {
+        if (items[other]->statement == statement && !items_can_share(items[other], items[i]))
+            return false;
+    }
+    return true;
+}
+
+int pipeline_first_fit(struct receive_item *const *items, int i, int from)
+{
+    while (!fits(items, i, from))
+        from++;
+    return from;
+}
+
 /* The statements of one round trip. */
 struct pipeline {
     int count;
@@ -97,7 +113,7 @@ enum status pipeline_commit(struct db *db, const struct db_limits *limits,
     if (p == NULL)
         return ST_NOMEM;
     for (int first = 0, end = 1; status == ST_OK && first < count; first = end++) {
-        while (end < count && items[end]->joins_previous)
+        while (end < count && items[end]->statement == items[first]->statement)
             end++;
         status = bind_items(p, items, first, end);
     }

@@ -127,7 +127,7 @@ static void add_batch(struct round_trip *t, const struct db *db, const struct ba
         if (i == 0 || !b->shares_commit)
             add_begin(t, db, b->limits);
         step = add_step(t, b->statements[i].sql, b->statements[i].params, NULL);
-        step->often = b->often && !b->limits->own_plan;
+        step->often = b->often;
         step->rows = &b->rows[i];
         if ((last || !b->shares_commit) && !b->limits->trial)
             add_commit(t, b->limits->expendable, !last);

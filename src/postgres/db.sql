@@ -18,6 +18,9 @@ SELECT pg_catalog.num_nulls(
   pg_catalog.set_config('idle_in_transaction_session_timeout', $statement_ms, true),
   pg_catalog.set_config('lock_timeout', $lock_ms, true),
   pg_catalog.set_config('standard_conforming_strings', 'on', true),
+  -- Compiling takes far longer than our statements do. The inflated cost of a plan node that is
+  -- disabled but unavoidable would trigger it, as with enable_seqscan or enable_nestloop off.
+  pg_catalog.set_config('jit', 'off', true),
   -- PostgreSQL before 17 lacks this setting.
   CASE WHEN NOT pg_catalog.current_setting('transaction_timeout', true) OPERATOR(pg_catalog.=) '0'
        THEN pg_catalog.set_config('transaction_timeout', '0', true) END,
@@ -42,13 +45,11 @@ SELECT pg_catalog.num_nulls(
 
 -- part: db_no_seqscan
 , pg_catalog.set_config('enable_seqscan', 'off', true)
-, pg_catalog.set_config('jit', 'off', true)
 
 -- name: db_by_index
 -- with: transaction
 -- The settings for db_limits.by_index. A plan that was cached while a table was small
--- would scan it until the next ANALYZE, however much it grows. jit is off, because the inflated cost
--- of an unavoidable sequential scan would trigger it.
+-- would scan it until the next ANALYZE, however much it grows.
 -- include: db_settings_begin
 -- include: db_no_seqscan
 )

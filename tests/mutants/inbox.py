@@ -68,7 +68,7 @@ MUTANTS = {
     4: (
         ("the last status told stays", [("src/inbox/handler_invoice.sql", "WHEN i.status = ANY ('{paid,void}') THEN i.status", "WHEN true THEN excluded.status")],
          ["handler_invoice/any_order_of_a_paid_invoice", "handler_invoice/any_order_of_a_void_invoice"]),
-        ("a list's forwards are out of order", [("src/inbox/receive.sql", "WHERE outcome <> 'duplicate'", "WHERE outcome <> 'duplicate' ORDER BY event_id")],
+        ("a list's forwards are out of order", [("src/inbox/receive.sql", "event_id ORDER BY n", "event_id ORDER BY event_id")],
          ["receive/test_lists.py::Lists::test_forwards_keep_the_order"]),
     ),
     5: (
@@ -76,6 +76,12 @@ MUTANTS = {
          ["sites/test_tenants.py::Isolation::test_a_tenant_cannot_use_up_a_single_use_signature"]),
     ),
     7: (
+        ("tenants with one event id share a statement", [("src/inbox/statement.c", "strcmp(x->event->id, y->event->id) == 0", "false")],
+         ["receive/test_shared_statements.py::Worker::test_tenants_with_one_event_id_stay_apart"]),
+        ("an event gets another endpoint's forwards", [("src/inbox/statement.c", "strcmp(x->rules, y->rules) == 0", "true")],
+         ["receive/test_shared_statements.py::Responder::test_each_event_gets_the_forwards_of_its_endpoint"]),
+        ("a list takes quadratic time", [("src/inbox/receive.sql", "e FULL JOIN", "e LEFT JOIN")],
+         ["receive/test_shared_statements.py::Plans::test_list_takes_linear_time"]),
         ("a delivery without work wakes the worker", [("src/inbox/pipeline.c", "event->outcome == OUTCOME_ACCEPTED && (", "(true || ")], ["worker/test_wake.py::Senders::test_only_work_wakes"]),
         ("a handler holds the lock of an ordered forward", [("src/inbox/request.c", "receipt->ordered |=", "receipt->ordered &=")],
          ["forward/test_ordered_intake.py::OrderedIntake::test_forward_is_committed_before_the_handler"]),
@@ -101,6 +107,10 @@ MUTANTS = {
          ["receive/test_batches.py::Batches::test_duplicate_does_not_hide_a_slow_function"]),
     ),
     9: (
+        ("a new trigger's message has no source", [("src/inbox/receive.sql", "$functions <> 'any' AS", "false AS")],
+         ["receive/test_shared_statements.py::Responder::test_message_of_a_trigger_has_its_source", "receive/test_shared_statements.py::Worker::test_trigger_that_is_created_after_the_claim"]),
+        ("a worker's batch loses the mark of test traffic", [("src/worker/claim.c", "db_true(claims->rows, i, IS_TEST)", "false")],
+         ["receive/test_shared_statements.py::Worker::test_test_traffic_marks_only_its_own_messages"]),
         ("events without an id are not reported", [("src/inbox/receipt_key.c", "(event->lacks_id || event->lacks_type)", "false")],
          ["receive/test_lists.py::Lists::test_odd_elements"]),
     ),

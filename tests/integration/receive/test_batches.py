@@ -127,12 +127,10 @@ class Batches(hook.Case):
             self.assertCountEqual(self.db.sql(query), reference.sql(query))
 
     def test_lock_order(self):
-        """All receipts in key order, and then the invoices in theirs."""
+        """All receipts in key order, and then the invoices in theirs. A trigger on invoices would end the sharing."""
         self.db.sql("CREATE TABLE locked (n serial, name text);"
-                    "CREATE FUNCTION locks() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
-                    " INSERT INTO locked (name) VALUES (to_jsonb(NEW) ->> TG_ARGV[0]); RETURN NEW; END $$;"
-                    "CREATE TRIGGER locks BEFORE INSERT ON invoices FOR EACH ROW EXECUTE FUNCTION locks('id');"
-                    "CREATE TRIGGER locks BEFORE INSERT ON webhook_inbox FOR EACH ROW EXECUTE FUNCTION locks('event_id')")
+                    "CREATE FUNCTION locks(text) RETURNS boolean LANGUAGE sql AS 'INSERT INTO locked (name) VALUES ($1) RETURNING true';"
+                    "ALTER TABLE invoices ADD CHECK (locks(id)); ALTER TABLE webhook_inbox ADD CHECK (locks(event_id))")
         self.until_one_round_trip(lambda: [self.new("invoice.paid") for _ in range(4)][::-1], ["processed"] * 4)
         end = next(self.serial)
         self.assertEqual(self.db.sql("SELECT name FROM locked ORDER BY n")[-8:], [(form % n,) for form in ("evt_%d", "in_%d") for n in range(end - 4, end)])
@@ -173,6 +171,13 @@ class Batches(hook.Case):
                     for invoice in invoices for kind in ("invoice.finalized", "invoice.paid")]
         self.until_one_round_trip(two_each, ["processed"] * 6)
         self.assertEqual(self.distinct("xmin", 6), 2)
+
+    @hook.long
+    def test_events_that_fire_a_trigger_share_a_round_trip(self):
+        self.db.sql("CREATE FUNCTION nothing() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';"
+                    "CREATE TRIGGER nothing AFTER INSERT ON ledger_entries FOR EACH ROW EXECUTE FUNCTION nothing()")
+        self.until_one_round_trip(lambda: [self.new("invoice.paid") for _ in range(4)], ["processed"] * 4)
+        self.assertEqual(self.distinct("xmin", 4), 4)
 
     def mixed(self):
         return [self.new(kind) for kind in ("noted.own", "noted.shared", "invoice.paid") * 2]

@@ -89,8 +89,7 @@ class Together(hook.Case):
     @despite_stalls
     def test_one_fails(self):
         """One event's failure is its own: the others are committed."""
-        self.db.sql("CREATE FUNCTION fails() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'not this one'; END $$;"
-                    "CREATE TRIGGER fails BEFORE INSERT ON invoices FOR EACH ROW WHEN (NEW.id = 'in_3') EXECUTE FUNCTION fails()")
+        self.db.sql("ALTER TABLE invoices ADD CHECK (id <> 'in_3')")
         for n, a in enumerate(self.r.answers([pay(n) for n in range(6)])):
             self.assertAnswer(a, *((500, "handler_failed") if n == 3 else (200, "processed")))
         self.assertEqual(self.booked(), 5)
@@ -101,9 +100,8 @@ class Together(hook.Case):
     @despite_stalls
     def test_a_slow_one(self):
         """An effect that takes its time has it, by itself: the others are answered meanwhile."""
-        self.db.sql("CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock_shared(1);"
-                    " RETURN NEW; END $$;"
-                    "CREATE TRIGGER slow BEFORE INSERT ON invoices FOR EACH ROW WHEN (NEW.id = 'in_1') EXECUTE FUNCTION slow()")
+        self.db.sql("CREATE FUNCTION slow() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock_shared(1);"
+                    " RETURN true; END $$; ALTER TABLE invoices ADD CHECK (id <> 'in_1' OR slow())")
         with servers.Lock(self.db, "SELECT pg_advisory_lock(1)"):
             waiting = self.r.together([pay(n) for n in range(4)])
             others = [hook.fcgi_answer(waiting[n]) for n in (0, 2, 3)]

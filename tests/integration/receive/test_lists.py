@@ -105,20 +105,6 @@ class Lists(scheme_case.ListCase):
         self.assertLessEqual(trips.count(b"S"), 2)  # the response counts may follow
         self.assertEqual(self.db.sql("SELECT count(*), count(DISTINCT xmin::text) FROM webhook_inbox WHERE outcome = 'ignored'"), [("2001", "2")])
 
-    def test_long_list_is_planned_for_its_length(self):
-        """The plan that short lists leave in the session joins by a nested loop, which takes quadratic time."""
-        if int(self.db.one("SHOW server_version_num")) < 140000:
-            self.skipTest("PostgreSQL 13 does not count plans")
-        self.db.sql("""CREATE TABLE runs (n serial, prepared bigint);
-            CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-                INSERT INTO runs (prepared) SELECT sum(generic_plans + custom_plans) FROM pg_prepared_statements WHERE statement ~ 'INTO webhook_inbox';
-                RETURN NULL; END $$;
-            CREATE TRIGGER note AFTER INSERT ON webhook_inbox EXECUTE FUNCTION note()""")
-        r = self.begin()
-        for length in 2, 2, 2, 100, 2:
-            self.assertAnswer(self.post(r, events(range(length), "unbound")), 200)
-        self.assertEqual(self.db.sql("SELECT prepared FROM runs WHERE n > 2 ORDER BY n"), [("2",), ("2",), ("3",)])
-
     def test_text_stays_text(self):
         self.db.sql("ALTER DATABASE %s SET array_nulls = off" % self.db.name)
         texts = ["NULL", '"', "\\", '\\"', "{a,b}", " x ", "'); --", "日本"]

@@ -10,15 +10,16 @@ import hook
 CRM = "[endpoint crm]\npath = /crm\nprovider = hmac\nsender = crm\nsecret = k\nheader = X-Sign\nid = body:id\ntype = body:type\n"
 STRIPE = "[endpoint billing]\npath = /billing\nprovider = stripe\nsecret = %s\n" % hook.SECRET
 # The server finds a deadlock long before a batch gives up, and the pauses let the transactions interleave.
+# They are in constraints, because events that fire a trigger share no statement.
 SETUP = """
 ALTER DATABASE %s SET deadlock_timeout = '5ms';
 CREATE TABLE totals (object text PRIMARY KEY, calls int);
 CREATE FUNCTION add(event jsonb) RETURNS void LANGUAGE sql AS $$
     INSERT INTO totals VALUES (event #>> '{data,object,id}', 1) ON CONFLICT (object) DO UPDATE SET calls = totals.calls + 1 $$;
 INSERT INTO webhook_handlers (provider, event_type, handler, shared_transaction) VALUES ('crm', 'added', 'add(jsonb)', true);
-CREATE FUNCTION pause() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.001); RETURN NEW; END';
-CREATE TRIGGER pause BEFORE INSERT ON webhook_inbox FOR EACH ROW EXECUTE FUNCTION pause();
-CREATE TRIGGER pause BEFORE INSERT ON invoices FOR EACH ROW EXECUTE FUNCTION pause()
+CREATE FUNCTION pause() RETURNS boolean LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.001); RETURN true; END';
+ALTER TABLE webhook_inbox ADD CHECK (pause());
+ALTER TABLE invoices ADD CHECK (pause())
 """
 ROUNDS, EVENTS, OBJECTS = 12, 16, 5
 
@@ -32,9 +33,9 @@ def added(round, n):
     return {"id": "%d_%02d" % (round, n), "type": "added", "data": {"object": {"id": "thing_%d" % (-n % OBJECTS)}}}
 
 
-def payment(round, n):
+def payment(round, n, path="/billing"):
     body = hook.paid("evt_%d_%02d" % (round, n), "in_%d_%d" % (round, -n % OBJECTS))
-    return hook.signed(body, path="/billing"), body
+    return hook.signed(body, path=path), body
 
 
 class Overlap(hook.Case):
@@ -63,6 +64,12 @@ class Overlap(hook.Case):
     @hook.long
     def test_payments_of_the_same_invoices(self):
         self.overlap([(self.start(STRIPE), lambda round, some: [payment(round, n) for n in some]) for _ in range(4)])
+        self.assertEqual(self.db.count("ledger_entries"), ROUNDS * OBJECTS)
+
+    @hook.long
+    def test_payments_to_two_endpoints(self):
+        endpoints = STRIPE + STRIPE.replace("billing", "other")
+        self.overlap([(self.start(endpoints), lambda round, some: [payment(round, n, ("/billing", "/other")[n % 2]) for n in some]) for _ in range(4)])
         self.assertEqual(self.db.count("ledger_entries"), ROUNDS * OBJECTS)
 
     @hook.long
