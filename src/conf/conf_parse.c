@@ -453,17 +453,16 @@ static void keep_id_rule(struct conf_reader *r, const char *name, const char *va
 }
 
 /* A preset keeps the whole query because its routes check it. So the file's own context adds to
- * that, unless it has "off". */
-static void keep_whole_query(struct conf_target *t)
+ * such a preset's, unless it has "off". */
+static void add_preset_context(struct conf_target *t, const char *preset)
 {
     const char *own = t->endpoint->context;
     struct buf both;
 
-    if (own == NULL || !request_context_has_defaults(own) ||
-        strstr(own, REQUEST_CONTEXT_WHOLE_QUERY) != NULL)
+    if (own == NULL || !request_context_has_defaults(own) || strstr(own, preset) != NULL)
         return;
     buf_init(&both, INT32_MAX);
-    buf_format(&both, "%s " REQUEST_CONTEXT_WHOLE_QUERY, own);
+    buf_format(&both, "%s %s", own, preset);
     t->conf->starved |=
         buf_failed(&both) || conf_set_text(t, &t->endpoint->context, both.data) != NULL;
     buf_release(&both);
@@ -499,7 +498,7 @@ static void apply_preset(struct conf_reader *r, const struct preset *preset)
         if (own_id)
             keep_id_rule(r, text, value + strlen(" = "), line);
         if (strcmp(text, "context") == 0 && strstr(value + 1, REQUEST_CONTEXT_WHOLE_QUERY) != NULL)
-            keep_whole_query(&r->target);
+            add_preset_context(&r->target, value + strlen(" = "));
         if (!superseded(e, text, line))
             apply_preset_key(r, text, value + strlen(" = "), line, own_claims);
     }
