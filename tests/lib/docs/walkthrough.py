@@ -5,6 +5,7 @@ import time
 import typing
 
 import guides
+from library_version import VERSION
 
 BLOCK = re.compile(r"^#+ (?P<heading>[^\n]*)|^```(?P<language>\w*)\n(?P<code>.*?)^```$", re.M | re.S)
 ELISION = "…"
@@ -28,7 +29,7 @@ def steps(guide):
         if block["heading"]:
             heading = block["heading"]
         elif block["language"] == "text" and found and found[-1][:2] == (heading, "sh") and found[-1].shown is None:
-            found[-1] = found[-1]._replace(shown=block["code"])
+            found[-1] = found[-1]._replace(shown=block["code"].replace("/VERSION", "/" + VERSION))
         else:
             found.append(Step(heading, block["language"], block["code"]))
     return found
