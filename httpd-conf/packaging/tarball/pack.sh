@@ -51,9 +51,6 @@ put 644 LICENSE hookonce/licences/hookonce
 for file in "$dir"/inside/licences/*; do
     put 644 "$file" "hookonce/licences/${file##*/}"
 done
-for file in db/migrations/*.sql; do
-    put 644 "$file" "hookonce/db/${file##*/}"
-done
 for file in db/schema.sql db/roles.sql db/examples/*.* httpd-conf/crontab.example; do
     put 644 "$file" "hookonce/$file"
 done
