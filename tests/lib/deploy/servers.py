@@ -15,6 +15,7 @@ import socket
 import subprocess
 import tempfile
 import time
+import unittest
 
 import hook
 
@@ -110,6 +111,8 @@ class Instance:
     def __init__(self, kind, conf, group="www-data", spawned=False, edit=None, log=None):
         """kind: lighttpd, apache or nginx; conf: a file of httpd-conf, or a text with line
         ends in it; edit: what a test changes in the text."""
+        if os.geteuid() != 0:
+            raise unittest.SkipTest("only root can run a web server as www-data")
         self.kind, self.group, self.spawned = kind, group, spawned
         self.dir = tempfile.mkdtemp(prefix="hookweb")
         os.chmod(self.dir, 0o755)
