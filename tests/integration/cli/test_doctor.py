@@ -23,9 +23,7 @@ class Doctor(hook.Case):
         self.write()
 
     def write(self, text=ENDPOINT, url=None, mode=0o600):
-        with open(self.conf, "w") as f:
-            f.write("database = %s\n%s" % (url or self.db.url, text))
-        os.chmod(self.conf, mode)
+        os.chmod(self.write_conf(text, database=url), mode)
 
     def doctor(self, *args, env=None):
         """Exit code, and what failed as {check: what was said}."""

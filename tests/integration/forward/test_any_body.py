@@ -298,18 +298,18 @@ class Paths(Case):
 @hook.slow
 class Dashboard(dashboard_case.Program):
     def test_a_body_stays_text(self):
-        self.conf = self.write("database = %s\npage_operators = anna\n%s%s" % (self.db.url, ENDPOINT, BY_HEADERS))
+        self.write_conf("page_operators = anna", ENDPOINT + BY_HEADERS)
         for name, (body, kind, data) in BODIES.items():
-            self.assertAnswer(hook.cgi(hook.environment(HOOKONCE_CONF=self.conf), *request(body, kind, name)), 200)
+            self.assertAnswer(hook.cgi(self.env, *request(body, kind, name)), 200)
             page = self.do(deed="payload", id=name)
             self.assertEqual([tag for tag, _ in page.seen if tag in ("script", "order")], [])
             shown = re.sub("\x9b", "?", json.dumps(data, ensure_ascii=False))
             self.assertIn('"data": ' + shown, "".join(page.texts))
 
     def test_a_payload_longer_than_a_page(self):
-        self.conf = self.write("database = %s\npage_operators = anna\n%s%s" % (self.db.url, ENDPOINT, BY_HEADERS))
+        self.write_conf("page_operators = anna", ENDPOINT + BY_HEADERS)
         for body in b'"' * 900000, b"<" * 900000:
-            self.assertAnswer(hook.cgi(hook.environment(HOOKONCE_CONF=self.conf), *request(body)), 200)
+            self.assertAnswer(hook.cgi(self.env, *request(body)), 200)
         text = "".join(self.do(deed="payload", id="a").texts)
         for part in '"data": "\\"\\"', "too long for this page", "Variants":
             self.assertIn(part, text)

@@ -16,7 +16,7 @@ class Waiting(Forward):
         return float(self.db.one("SELECT max(extract(epoch FROM now() - waits_since)) FROM hookonce_unsent"))
 
     def overdue(self):
-        findings = json.loads(self.operator("causes", "--json", env=hook.environment()).stdout)
+        findings = json.loads(self.hookonce("causes", "--json", code=None).stdout)
         return [json.dumps(finding) for finding in findings if finding["code"] == "messages_overdue"]
 
     def test_heir_takes_the_place_of_its_predecessor(self):
@@ -64,7 +64,7 @@ class Waiting(Forward):
         self.assertEqual(len(self.overdue()), 1)
 
     def test_replayed_message_starts_waiting(self):
-        self.configure(STRIPE + self.sink("crm", SECRET))
+        self.write_conf(STRIPE + self.sink("crm", SECRET))
         put(self.db, "in_1", "A")
         self.dispatch()
         simulated_time.age(self.db, 3 * HOUR)
@@ -94,19 +94,19 @@ class Tenants(Forward):
         for tenant in tenants:
             with open(os.open("%s/tenants/%s" % (self.dir, tenant), os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
                 f.write(hook.SECRET)
-        self.configure("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\nforward = app\n%s"
-                       % (self.dir, self.sink("app", *keys)))
+        self.write_conf("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\nforward = app\n%s"
+                        % (self.dir, self.sink("app", *keys)))
 
     @hook.long
     def test_config_notes_that_one_tenant_can_delay_the_others(self):
         self.shops("ab", "concurrency = 1")
-        run = self.operator("config")
+        run = self.hookonce("config", code=None)
         self.assertIn("one tenant's slow route can delay the others", run.stdout + run.stderr)
 
     @hook.long
     def test_advice_of_that_note_keeps_tenants_apart(self):
         self.shops("ab", "concurrency = 16", "order = all")
-        run = self.operator("config")
+        run = self.hookonce("config", code=None)
         self.assertNotIn("delay the others", run.stdout + run.stderr)
         for name in "a1", "a2", "b1", "b2":
             self.deliver(event(name), path="/" + name[0])

@@ -11,7 +11,7 @@ from simulated_time import HOUR
 
 class Delays(Forward):
     def overdue(self):
-        findings = json.loads(self.operator("causes", "--json", env=hook.environment()).stdout)
+        findings = json.loads(self.hookonce("causes", "--json", code=None).stdout)
         return [(f["count"], f["error"] + "; " + f["advice"]) for f in findings if f["code"] == "messages_overdue"]
 
     def queue(self, *names):
@@ -81,7 +81,7 @@ class Delays(Forward):
 
     @hook.long
     def test_failing_message_hides_no_backlog(self):
-        self.configure(STRIPE + self.sink("crm", SECRET, "concurrency = 1"))
+        self.write_conf(STRIPE + self.sink("crm", SECRET, "concurrency = 1"))
         put(self.db, "in_bad", "A")
         self.fail_once()
         put(self.db, "in_1", "A")
@@ -103,16 +103,16 @@ class Delays(Forward):
         def says(*command):
             for concurrency in 16, 1:
                 self.forward("concurrency = %d" % concurrency)
-                said = self.operator(*command, "--dry-run").stderr
+                said = self.hookonce(*command, "--dry-run", code=None).stderr
                 self.assertEqual("live events will wait behind these 2" in said, concurrency == 1, (command, said))
-        self.configure(STRIPE)
+        self.write_conf(STRIPE)
         for name in "1", "2":
             self.deliver(event(name), "ignored")
         says("forward", "app", "--since", "1d")
         self.fail_once("bad1", "bad2")
         says("retry")
         says("forward", "retry")
-        self.assertNotIn("live events", self.operator("retry", "bad1", "--dry-run").stderr)
+        self.assertNotIn("live events", self.hookonce("retry", "bad1", "--dry-run", code=None).stderr)
         self.app.answer = lambda _: 200
         self.cli("retry", "--yes")
         self.dispatch()
@@ -120,8 +120,8 @@ class Delays(Forward):
 
     @hook.long
     def test_mass_retry_of_messages(self):
-        self.configure(STRIPE + self.sink("crm", SECRET, "concurrency = 1"))
+        self.write_conf(STRIPE + self.sink("crm", SECRET, "concurrency = 1"))
         for invoice in "in_1", "in_2":
             put(self.db, invoice, "A")
         self.fail_once()
-        self.assertIn("live messages will wait behind these 2", self.operator("outbox", "retry", "--dry-run").stderr)
+        self.assertIn("live messages will wait behind these 2", self.hookonce("outbox", "retry", "--dry-run", code=None).stderr)

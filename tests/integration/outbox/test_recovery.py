@@ -1,6 +1,5 @@
 """The retry rule: every message keeps its backoff, until a sign of recovery brings it forward. Each drain stands for a cron job."""
 import json
-import subprocess
 import threading
 
 import hook
@@ -78,9 +77,9 @@ class Recovery(Dispatch):
         self.fail_for_hours()
         self.respond(200)
         self.assertEqual(self.cron() + self.cron(), [])
-        causes = subprocess.run([hook.OPERATOR, "causes", "--json"], env=self.env, capture_output=True, text=True).stdout
+        causes = self.hookonce("causes", "--json", code=None).stdout
         command, = (finding["command"] for finding in json.loads(causes) if finding["code"] == "messages_retrying")
-        subprocess.run([hook.OPERATOR, *command.split(), "--yes"], env=self.env, check=True, capture_output=True)
+        self.hookonce(*command.split(), "--yes")
         self.assertEqual(self.cron(0), [0, 1, 2])
 
     @hook.slow
@@ -130,7 +129,7 @@ class Recovery(Dispatch):
             runs.append(self.cron(0).count(0))
         self.assertEqual(runs, [1, 1, 1, 1, 1, 0, 0])
         self.assertEqual(self.db.sql("SELECT attempts, available_at <= now() + interval '512 s' FROM hookonce_queue"), [("14", "t")])
-        subprocess.run([hook.OPERATOR, "outbox", "retry", "--yes"], env=self.env, check=True, capture_output=True)
+        self.hookonce("outbox", "retry", "--yes")
         self.fail_for_hours()
         self.add(8)
         self.assertEqual(self.cron(0), [8, 0])

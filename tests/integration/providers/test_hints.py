@@ -18,7 +18,7 @@ def section(provider, secret, more=""):
 
 class Case(health_case.Case):
     def use(self, text):
-        self.write("database = %s\npage_operators = anna\n%s" % (self.db.url, text))
+        self.write_conf("page_operators = anna", text)
 
 
 @hook.slow

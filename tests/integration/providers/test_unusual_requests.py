@@ -20,7 +20,7 @@ QUERY = "CallSid=CA1&CallStatus=completed&To=%2B15550100&CallerName=Zo%C3%AB+%26
 
 class Case(health_case.Case):
     def use(self, keys):
-        self.write("database = %s\n[endpoint e]\npath = /e\n%s" % (self.db.url, keys))
+        self.write_conf("[endpoint e]\npath = /e", keys)
         self.db.empty("hookonce_rejections", "webhook_answers")
         self.r = self.responder()
 

@@ -32,6 +32,10 @@ DO $$ BEGIN
 END $$;
 SELECT pg_advisory_unlock(1);
 """
+SECTIONS = ("[endpoint shop]\npath = /shop\nprovider = shopify\nsecret = " + KEY,
+            *("[endpoint %s]\npath = /%s\nprovider = stripe\nsecret = %s\n%s" % (name, name, hook.SECRET, keys) for name, keys in ENDPOINTS.items()),
+            "[sink app]\ntype = http\nurl = http://127.0.0.1:1/",
+            "[sink ordered]\ntype = http\nurl = http://127.0.0.1:1/\norder = body:data.object.id")
 
 
 def request(body, endpoint="sync"):
@@ -73,20 +77,9 @@ class Batches(hook.Case):
                 return False
         return True
 
-    def configure(self, url):
-        conf = self.enterContext(tempfile.NamedTemporaryFile("w"))
-        conf.write("database = %s\n%s\n[endpoint shop]\npath = /shop\nprovider = shopify\nsecret = %s\n" % (url, self.keys, KEY))
-        for name, keys in ENDPOINTS.items():
-            conf.write("[endpoint %s]\npath = /%s\nprovider = stripe\nsecret = %s\n%s\n" % (name, name, hook.SECRET, keys))
-        for name, keys in ("app", ""), ("ordered", "order = body:data.object.id"):
-            conf.write("[sink %s]\ntype = http\nurl = http://127.0.0.1:1/\n%s\n" % (name, keys))
-        conf.flush()
-        return hook.environment(HOOKONCE_CONF=conf.name)
-
     def start(self):
-        r = hook.Responder(self.configure(self.proxy.url))
-        self.addCleanup(r.stop)
-        return r
+        self.write_conf(self.keys, *SECTIONS, database="env:DATABASE_URL")
+        return self.responder(DATABASE_URL=self.proxy.url)
 
     def new(self, kind, endpoint="sync"):
         n = next(self.serial)
@@ -119,7 +112,7 @@ class Batches(hook.Case):
         reference = hook.Database()
         self.addCleanup(reference.close)
         reference.sql(NOTING)
-        env = self.configure(reference.url)
+        env = {**self.env, "DATABASE_URL": reference.url}
         for batch in history(random.Random(3), 14):
             self.assertEqual(self.send(batch), [hook.cgi(env, *one).word for one in batch])
         for query in TABLES:

@@ -7,6 +7,7 @@ import signal
 import socket
 import tempfile
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import hook
 import servers
@@ -226,15 +227,10 @@ class Together(hook.Case):
     def test_same_invoices(self):
         """Many senders pay the same few invoices at once: no deadlock, and each event is applied once."""
         others = [self.responder() for _ in range(3)]
-
-        def send(k, r):
-            requests = [pay("%d_%d" % (k, n), "in_%d" % ((n * (k + 1)) % 5)) for n in range(BATCH_MAX)]
-            for a in r.answers(requests):
-                self.assertAnswer(a, 200, "processed")
-        threads = [threading.Thread(target=send, args=(k, r)) for k, r in enumerate([self.r, *others])]
-        for t in threads:
-            t.start()
-        for t in threads:
-            t.join()
+        batches = [[pay("%d_%d" % (k, n), "in_%d" % ((n * (k + 1)) % 5)) for n in range(BATCH_MAX)] for k in range(4)]
+        with ThreadPoolExecutor(4) as pool:
+            for answers in pool.map(hook.Responder.answers, [self.r, *others], batches):
+                for a in answers:
+                    self.assertAnswer(a, 200, "processed")
         self.assertEqual(self.db.count("webhook_inbox", "outcome = 'processed'"), 4 * BATCH_MAX + self.before)
         self.assertEqual(self.db.one("SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()"), "0")

@@ -35,10 +35,7 @@ class Lists(scheme_case.ListCase):
         self.db.sql(HANDLER)
 
     def begin(self, more="", url=None):
-        self.write_conf(self.SECTION % "body" + more)
-        if url:
-            with open(self.conf, "w") as f:
-                f.write("database = %s\n%s" % (url, self.SECTION % "body" + more))
+        self.write_conf(self.SECTION % "body" + more, database=url)
         return self.responder()
 
     def applied(self):

@@ -172,18 +172,15 @@ class Commands(hook.Case):
 
     def sections(self, rows):
         """A file with the sections of so many providers."""
-        conf = tempfile.NamedTemporaryFile("w", suffix=".conf")
-        self.addCleanup(conf.close)
-        conf.write("database = %s\n" % self.db.url)
+        lines = []
         for row in rows:
             secret = secret_of(row["provider"]) if row["provider"] in {*PUBLIC, *FETCHES_KEYS, "adyen"} else {"sns": sns.TOPIC, "wix": secret_of("wise")}.get(row["provider"], WHSEC)
             if row["provider"] in gateways.PAYMENTS:
                 secret = gateways.secret_of(row["provider"])
-            conf.write(row["section"].replace("file:/etc/hookonce.%s.secret" % row["provider"], secret))
+            lines.append(row["section"].replace("file:/etc/hookonce.%s.secret" % row["provider"], secret))
             if "api_key" in row["section"] or row["provider"] in FETCHES_KEYS:
-                conf.write("api = http://127.0.0.1:%d\n" % hook.free_port())  # never the real API
-        conf.flush()
-        return conf.name
+                lines.append("api = http://127.0.0.1:%d\n" % hook.free_port())  # never the real API
+        return self.write_conf(*lines)
 
     def test_names(self):
         """A name is taken as people write it; one that is nobody's names the nearest."""
@@ -230,7 +227,7 @@ class Commands(hook.Case):
         """Triggers so many types of each provider, and repeats each with the same id in a later second."""
         rows = json.loads(run("providers", "--json")[1])
         for at in range(0, len(rows), AT_ONCE):
-            self.env = hook.environment(HOOKONCE_CONF=self.sections(rows[at:at + AT_ONCE]))
+            self.sections(rows[at:at + AT_ONCE])
             responder = self.responder()
             url = self.gateway(responder)
             names = [row["provider"] for row in rows[at:at + AT_ONCE] if row["provider"] not in {*PUBLIC, *INSIDE, *FETCHES_KEYS, "alipay", "apple", "paypal", "sns", "wix"}]

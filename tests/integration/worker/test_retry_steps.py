@@ -137,8 +137,7 @@ class Mollie(Retries):
         self.post("parked")
         self.correct_key()
         self.cli("retry", "--yes")
-        with open(self.conf, "w") as f:
-            f.write("database = %s\ndrain = 20s\n%s" % (env["DATABASE_URL"], self.api.section))
+        self.write_conf("drain = 20s", self.api.section, database=env["DATABASE_URL"])
         self.api.objects["tr_2"] = {"status": "open"}
         self.post("processed", "tr_2")
         hook.wait_for(lambda: self.db.count("seen") == 2)
