@@ -24,12 +24,18 @@ $fault = explode(' ', file_get_contents('fault'))[0];
 if (getenv('CHECKS') === 'token' && !str_contains($_SERVER['REQUEST_URI'], getenv('TOKEN'))) {
     return http_response_code(403);
 }
+if (getenv('CHECKS') === 'event-token' && ($_GET['token'] ?? '') !== md5(getenv('TOKEN') . $id)) {
+    return;
+}
 file_put_contents('runs', "$id\n", FILE_APPEND);
 if (getenv('CHECKS') === 'signature' && !is_signed($body)) {
     return http_response_code(400);
 }
 if ($fault === 'bug') {
     return http_response_code(500);
+}
+if ($fault === 'not-ready') {
+    exit('1');
 }
 ini_set('display_errors', $fault === 'error-page' ? '1' : '0'); // PHP then responds to an exception with 200
 $db = new PDO($fault === 'error-page' ? 'sqlite:missing/site.sqlite' : 'sqlite:site.sqlite');
@@ -40,3 +46,4 @@ $headers = Hookonce\once($_SERVER, $db, function (PDO $tx) use ($id): void {
 foreach ($headers as $name => $value) {
     header("$name: $value");
 }
+echo getenv('SUCCESS_TEXT');

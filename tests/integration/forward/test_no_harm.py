@@ -114,9 +114,11 @@ class Day:
 class Direct(Day):
     def post(self, site, body, headers):
         connection = http.client.HTTPConnection("127.0.0.1", site.port, timeout=hook.PATIENCE)
+        query = harm_sites.query_of(site.habit, headers["svix-id"])
         try:
-            connection.request("POST", site.habit.url, body, {"Host": HOST, "Content-Type": "application/json", **headers})
-            return connection.getresponse().status
+            connection.request("POST", site.habit.url + (query and "?" + query), body, {"Host": HOST, "Content-Type": "application/json", **headers})
+            response = connection.getresponse()
+            return response.status if site.habit.success_text in ("", response.read().decode()) else 0
         except ConnectionRefusedError:
             return 0
         finally:
@@ -134,7 +136,7 @@ class ThroughHookonce(Day):
             test.addCleanup(cleanup)
         forwards = {"healthy": self.healthy.url + "/hook"}
         for site in self.sites:
-            forwards[site.habit.name] = "%s\nheader = Host: %s\n%s" % (site.url, HOST, "once = on" * (site.habit.fault in FALSE_SUCCESSES))
+            forwards[site.habit.name] = "%s\nheader = Host: %s\n%s" % (site.url, HOST, self.keys_for(site.habit))
         conf = pathlib.Path(directory.name, "conf")
         conf.touch(0o600)
         conf.write_text("database = %s\n%s\n" % (self.db.url, self.settings) + "".join(
@@ -142,11 +144,18 @@ class ThroughHookonce(Day):
             for name, lines in forwards.items()))
         self.env = hook.environment(HOOKONCE_CONF=str(conf), TMPDIR=directory.name, **self.clock.env)
 
+    def keys_for(self, habit):
+        """What the manual advises for such a route."""
+        return ("once = on" if habit.fault in FALSE_SUCCESSES else
+                "success_text = " + habit.success_text if habit.success_text else
+                "context = query:*" if habit.checks == "event-token" else "")
+
     def run(self, *args):
         return subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
 
     def post(self, site, body, headers):
-        return hook.cgi(self.env, hook.variables(body, path="/" + (site.habit.name if site else "healthy"), headers=headers), body).status
+        name, query = (site.habit.name, harm_sites.query_of(site.habit, headers["svix-id"])) if site else ("healthy", "")
+        return hook.cgi(self.env, hook.variables(body, path="/" + name, headers=headers, QUERY_STRING=query), body).status
 
     def deadline(self, habit, event_id):
         """By when the manual says that the route has the event. A new event's success is a sign of recovery."""
@@ -213,6 +222,11 @@ class HourlyCronAndDrain(HourlyCron):
         return status
 
 
+class WithoutKeys(HourlyCron):
+    def keys_for(self, habit):
+        return ""
+
+
 @functools.lru_cache(None)
 def shifted_cluster():
     clock = simulated_time.Clock(hook.SERVER)
@@ -270,6 +284,11 @@ class NoHarm:
 @hook.slow
 class Php(NoHarm, unittest.TestCase):
     stack = harm_sites.Php
+
+    def test_the_keys_are_needed(self):
+        self.sites = [site for site in self.sites if site.habit.name in ("fails-with-200", "checks-a-token-in-its-query")]
+        WithoutKeys(self).play()
+        self.assertEqual([sorted(site.effects()) for site in self.sites], [["after", "before"], []])
 
 
 @hook.slow

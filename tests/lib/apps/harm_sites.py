@@ -1,17 +1,20 @@
 """Real PHP and Django sites, each with one habit, for test_no_harm.py. Their code is in tests/data/sites.
 
 A route ignores the method, and checks the provider's "signature" (raising an exception if its headers are missing), a "token" in its
-URL, or "nothing". It appends the id of each event to the file "runs", or "nothing" for a request without one. It then inserts that
+URL, an "event-token" in its query (which differs for each event; without it, the route responds with 200 and does nothing), or
+"nothing". It appends the id of each event to the file "runs", or "nothing" for a request without one. It then inserts that
 into the table "effects", with once(). The file "fault" has the name of the present fault, and when that ends:
 
     maintenance, resource-limit   503 or 508 for every URL, with a Retry-After of hours
     rate-limit                    429 for every URL, with a true Retry-After
     redirect, gateway, bot-check  302, 502 or 202 for every URL
     bug, error-page               the route itself responds with 500, or with 200 and PHP's error message
+    not-ready                     the route responds with 200 and the text 1, which asks the provider for a retry
     refused                       the server does not run
 """
 import collections
 import contextlib
+import hashlib
 import os
 import pathlib
 import shutil
@@ -29,10 +32,16 @@ SECRET = "whsec_bGl2ZSBtb2RlJ3Mgc2lnbmluZyBzZWNyZXQ="
 TOKEN = "k7Qw2Lr9"
 HOST = "shop.example"
 FALSE_SUCCESSES = "bot-check", "error-page"
-INSIDE_THE_ROUTE = "bug", "error-page"
+INSIDE_THE_ROUTE = "bug", "error-page", "not-ready"
 
-# url: what follows the port. route: the script's file, or Django's pattern.
-Habit = collections.namedtuple("Habit", "name fault checks url route")
+# url: what follows the port. route: the script's file, or Django's pattern. success_text: what the provider takes as the
+# acknowledgement, if it does not go by the status alone.
+Habit = collections.namedtuple("Habit", "name fault checks url route success_text", defaults=[""])
+
+
+def query_of(habit, event_id):
+    """What the provider adds to the route's URL."""
+    return "token=" + hashlib.md5((TOKEN + event_id).encode()).hexdigest() if habit.checks == "event-token" else ""
 
 
 class Site:
@@ -41,7 +50,7 @@ class Site:
         self.url = "http://127.0.0.1:%d%s" % (self.port, habit.url)
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="site", dir=os.environ.get("TEST_RUN_DIRECTORY")))
         self.env = hook.environment(SITE=str(self.dir), PORT=str(self.port), ROUTE=habit.route, CHECKS=habit.checks, TOKEN=TOKEN,
-                                    SECRET=SECRET, HOOKONCE_SECRET=SECRET, **clock.env)
+                                    SECRET=SECRET, HOOKONCE_SECRET=SECRET, SUCCESS_TEXT=habit.success_text, **clock.env)
         self.command = self.install()
         self.sql("CREATE TABLE effects (event_id TEXT)")
         self.sql((PHP_LIBRARY / "webhook_marks.sql").read_text())
@@ -108,6 +117,8 @@ class Php(Site):
               Habit("rate-limit", "rate-limit", "signature", "/orders.php", "orders.php"),
               Habit("500-on-get", "refused", "signature", "/orders.php", "orders.php"),
               Habit("token-in-query", "gateway", "token", "/deploy.php?token=" + TOKEN, "deploy.php"),
+              Habit("fails-with-200", "not-ready", "signature", "/orders.php", "orders.php", success_text="0"),
+              Habit("checks-a-token-in-its-query", "gateway", "event-token", "/orders.php", "orders.php"),
               Habit("any-method", "bug", "nothing", "/deploy-%s.php" % TOKEN, "deploy-%s.php" % TOKEN),
               Habit("token-after-script", "gateway", "token", "/deploy.php/%s/production" % TOKEN, "deploy.php"),
               Habit("directory-index", "resource-limit", "nothing", "/%s/index.php" % TOKEN, TOKEN + "/index.php"),
