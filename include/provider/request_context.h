@@ -17,7 +17,8 @@ bool request_context_has_defaults(const char *selection) MUST_CHECK;
 /* Returns the next place that a selection (may be NULL) names exactly, but that is never stored;
  * NULL after the last. Sets *len to its length, and moves *selection past it. forwards: the
  * endpoint has a forward, for which credentials are stored too. */
-const char *request_context_refused(const struct scheme *scheme, const char **selection, int *len);
+const char *request_context_refused(const struct scheme *scheme, bool forwards,
+                                    const char **selection, int *len);
 
 /* Returns whether no selection can keep a folded name of the kind "header:" or "query:": it holds
  * the endpoint's own signature, cookies or an HTTP login. */

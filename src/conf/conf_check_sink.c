@@ -63,12 +63,14 @@ static void resolve_header(struct conf_reader *r, struct conf_header *header)
     explicit_bzero(text, sizeof(text));
 }
 
-/* Checks that only an HTTP sink has the keys "header", "success_codes" and "ca_file", and resolves
- * their values. */
+/* Checks that only an HTTP sink has the keys "header", "success_codes", "success_text" and
+ * "ca_file", and resolves their values. */
 static void check_http_keys(struct conf_reader *r, struct conf_sink *sink)
 {
     if (sink->type != SINK_HTTP && (sink->header_count > 0 || sink->success_codes != NULL))
         reject(r, sink, ": header and success_codes require type = http: remove them");
+    if (sink->type != SINK_HTTP && sink->success_text != NULL)
+        reject(r, sink, ": success_text requires type = http: remove it");
     if (sink->type != SINK_HTTP && sink->written_ca_file != NULL)
         reject(r, sink, ": ca_file requires type = http: remove it");
     conf_read_ca_file(r, sink);
@@ -470,11 +472,12 @@ static void note_refused_context(struct conf_reader *r, const struct conf_endpoi
     char note[CONF_ERROR_MAX];
     int len;
 
-    while ((place = request_context_refused(e->policy.scheme, &rest, &len)) != NULL) {
+    while ((place = request_context_refused(e->policy.scheme, e->forwards.count > 0, &rest,
+                                            &len)) != NULL) {
         snprintf(
             note, sizeof(note),
-            "context cannot keep %.*s: credentials, signatures and names over 72 bytes are "
-            "never stored. A forward can send a fixed value: set header = NAME: VALUE, or add it to the URL",
+            "context cannot keep %.*s: the endpoint's own signature, cookies, Authorization and names over 72 bytes are "
+            "never stored, and other credentials only for a forward. A forward can send a fixed value: set header = NAME: VALUE, or add it to the URL",
             len, place);
         conf_note(r, conf_line_of(e, "context"), note);
     }

@@ -203,7 +203,8 @@ void request_context_add_credentials(const char *selection, const char *headers,
                     "&=", secrets);
 }
 
-const char *request_context_refused(const struct scheme *scheme, const char **selection, int *len)
+const char *request_context_refused(const struct scheme *scheme, bool forwards,
+                                    const char **selection, int *len)
 {
     char folded[NAME_BYTES + 1];
 
@@ -214,7 +215,7 @@ const char *request_context_refused(const struct scheme *scheme, const char **se
         *selection += *len;
         if (name != NULL && place[*len - 1] != '*' &&
             (!fold_name(name, (size_t)(*selection - name), folded) ||
-
+             (!forwards && sensitive_name(folded) == SENSITIVE_YES) ||
              request_context_never_keeps(scheme, kind, folded)))
             return place;
     }
