@@ -13,7 +13,7 @@ static const struct review_kind kinds[] = {
      CHOICES_EVENT},
     {"parked", "Could not be applied",
      "The event is stored, but cannot be applied as it is, and no automatic retry would help. Fix "
-     "the cause and retry the event, or skip it if it is not wanted.",
+     "the cause and retry the event, or skip it if it is not wanted. Forwards are sent all the same, so do not apply an event again that the application has received.",
      CHOICES_EVENT},
     {REVIEW_UNDELIVERED, "Not delivered",
      "The receiver did not accept the message or forward, and no attempts are left. Fix the "

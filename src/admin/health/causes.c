@@ -45,6 +45,17 @@ static bool is_unreadable(const struct db_rows *rows, int row)
     return unreadable_of(db_value(rows, row, GROUP_PARK_REASON)).step == STEP_READ;
 }
 
+/* An unreadable body is forwarded too, so applying it by hand could repeat its effect. endpoint is
+ * NULL if its configuration is unknown. */
+static const char *advise_unreadable(const struct conf_endpoint *endpoint)
+{
+    if (endpoint != NULL && endpoint->forwards.count == 0)
+        return "a retry cannot read these events either: deal with each manually, then skip them";
+    return "no handler can read these events, but forwards are sent all the same: an event whose "
+           "timeline shows a delivery has reached the application, so do not apply it again. Skip "
+           "them once the application has them";
+}
+
 static bool wants_object(const struct db_rows *rows, int row)
 {
     const char *reason = db_value(rows, row, GROUP_PARK_REASON);
@@ -62,8 +73,7 @@ static void classify_events(struct health *h, struct finding *f, const struct db
         f->code = FINDING_EVENTS_DEAD;
         f->severity = severity_of_reviews(h);
         f->remedy = REMEDY_SKIP;
-        f->advice =
-            "a retry cannot read these events either: deal with each manually, then skip them";
+        f->advice = advise_unreadable(health_endpoint(h, f->subject));
     } else {
         f->code = wants_object(rows, row) ? FINDING_EVENTS_THIN : FINDING_EVENTS_DEAD;
         f->severity = severity_of_reviews(h);
