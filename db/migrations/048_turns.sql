@@ -52,4 +52,14 @@ ALTER TABLE hookonce_queue ADD COLUMN turn_ends_at timestamptz;
 
 ALTER TABLE hookonce_sinks ADD COLUMN probe_awaited_until timestamptz, ADD COLUMN retries_yield_until timestamptz;
 
+CREATE OR REPLACE VIEW hookonce_filtering AS
+SELECT provider, endpoint, event_id, request -> 'filters' AS filters, account,
+       CASE WHEN provider = 'stripe' AND starts_with(last_error, 'not for this endpoint: ')
+            THEN left(payload ->> 'context', 255) END AS context,
+       CASE WHEN provider = 'stripe'
+            THEN md5(coalesce(payload #>> '{related_object,id}', payload #>> '{data,object,id}', '')) END AS object_digest,
+       request #> '{original,withheld}' AS withheld, request #> '{original,masked}' AS masked
+  FROM webhook_inbox
+ WHERE purged_digest IS NULL;
+
 INSERT INTO hookonce_versions (version, name) VALUES (48, 'turns');

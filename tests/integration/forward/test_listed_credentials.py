@@ -1,0 +1,83 @@
+"""Guarantee 11: a forward keeps the credentials that context lists, and nothing shows them."""
+import json
+
+import hook
+from dashboard_case import Program
+from forward_case import event
+from receiver import Route
+
+QUERY = "route=pay%2Fnotify&token=hidden%2B1&flag&Secure_Key=hidden2&token=hidden3&key=hidden4&sig=hidd"
+HEADERS = {"OpenPayu-Signature": "sender=checkout;signature=hidden5;algorithm=MD5", "X-Session-Id": "hidden6", "X-Caller": "Bearer hidden7"}
+CONTEXT = "context = query:* query:key " + " ".join("header:" + name for name in HEADERS)
+
+
+class Listed(Program):
+    def setUp(self):
+        super().setUp()
+        self.app = Route()
+        self.addCleanup(self.app.close)
+
+    def forward_with(self, *keys, query=""):
+        self.conf = self.write_conf("dashboard_operators = anna", "log = stderr", hook.ENDPOINT, "forward = %s/app%s" % (self.app.url, query), *keys)
+
+    def notices(self):
+        return [f["error"] for f in json.loads(self.hookonce("causes", "--json").stdout) if f["code"] == "parameter_withheld"]
+
+    def test_forwarded_unchanged(self):
+        self.forward_with(CONTEXT)
+        self.assertAnswer(self.cgi(event("evt_1"), headers=HEADERS, QUERY_STRING=QUERY), 200)
+        self.drain_queue()
+        request, = self.app.requests
+        self.assertEqual((request.path, {name: request.headers[name] for name in HEADERS}), ("/app?" + QUERY, HEADERS))
+
+    def test_masked_everywhere(self):
+        """The route echoes the values, in a failure and in a success. The second request is a variant, and the third is rejected."""
+        self.forward_with(CONTEXT)
+        self.hold_retries()
+        echo, shown = " ".join([QUERY, *HEADERS.values()]).encode(), []
+        for body, secret in (event("evt_1"), hook.SECRET), (event("evt_1", data={"object": {"id": 2}}), hook.SECRET), (b"{}", "whsec_wrong"):
+            shown.append(self.cgi(body, secret, headers=HEADERS, QUERY_STRING=QUERY).log)
+        self.assertEqual(self.db.count("webhook_variants"), 1)
+        for status in 500, 200:
+            self.app.answer = lambda request: (status, {}, echo)
+            self.db.set_deliveries("available_at = now()")
+            shown += self.drain_queue().stderr, self.hookonce("causes").stdout
+        for command in ("show evt_1", "show evt_1 --json", "export --payloads", "export --payloads --format csv", "variants --json", "rejected --json",
+                        "forward list --state delivered --json", "send --event evt_1 --url %s/other" % self.app.url):
+            run = self.hookonce(*command.split())
+            shown += run.stdout, run.stderr
+        shown += self.do(deed="payload", id="evt_1").texts + self.page("rejected").texts
+        self.assertEqual([text for text in shown if "hidd" in text], [])
+        request = json.loads(self.hookonce("show", "evt_1", "--json").stdout)[0]["request"]
+        self.assertEqual(request["query"], {"route": "pay/notify", "flag": "", **dict.fromkeys(("token", "Secure_Key", "key", "sig"), "********")})
+        self.assertEqual(request["headers"], {name.lower(): "********" for name in HEADERS})
+
+    def test_a_handler_gets_no_credential_of_the_forward(self):
+        self.forward_with("context = query:* query:key header:OpenPayu-Signature")
+        self.db.sql("CREATE TABLE seen (receipt jsonb);"
+                    "CREATE FUNCTION note(event jsonb, receipt jsonb) RETURNS void LANGUAGE sql AS 'INSERT INTO seen VALUES (receipt)';"
+                    "INSERT INTO webhook_handlers (provider, event_type, handler) VALUES ('stripe', 'order.paid', 'note(jsonb, jsonb)')")
+        self.assertAnswer(self.cgi(event("evt_1"), headers=HEADERS, QUERY_STRING=QUERY), 200)
+        self.drain_queue()
+        self.assertEqual(self.db.one("SELECT receipt #>> '{query,key}' FROM seen"), "hidden4")
+        self.assertNotIn("hidd", self.db.one("SELECT receipt #- '{query,key}' FROM seen"))
+
+    def test_never_stored(self):
+        headers = {"Authorization": "Basic hidden1", "X-Authorization": "Basic hidden1", "Proxy-Authorization": "hidden2", "Cookie": "a=hidden3",
+                   "X-Token": hook.SECRET}
+        self.forward_with("context = query:* header:X-* header:Stripe-Signature " + " ".join("header:" + name for name in headers))
+        self.assertAnswer(self.cgi(event("evt_1"), headers={**headers, "X-Api-Token": "hidden4"}, QUERY_STRING="token=" + hook.SECRET), 200)
+        self.write_conf(hook.ENDPOINT, "context = query:token header:X-Token")  # no forward needs them
+        self.assertAnswer(self.cgi(event("evt_2"), headers={"X-Token": "hidden5"}, QUERY_STRING="token=hidden6"), 200)
+        self.assertNotRegex(self.db.one("SELECT string_agg(request::text, '') FROM webhook_inbox"), "hidd|v1=[0-9a-f]|" + hook.SECRET)
+        self.assertIn("context cannot keep query:token", self.hookonce("config").stdout)
+
+    def test_notice_about_a_lacking_parameter(self):
+        self.forward_with()
+        self.assertAnswer(self.cgi(event("evt_1"), QUERY_STRING="shop=1&token=hidden1", headers={"Cookie": "a=1"}), 200)
+        self.drain_queue()
+        self.assertEqual(self.notices(), ['forwards lack the query parameter "token", which their requests had: it has the name of a credential'])
+        self.hookonce("status", "--check")
+        for key, query, count in ("context = query:token", "", 0), ("context = query:*", "", 0), ("", "?token=1", 0), ("context = query:key", "?a=1", 1):
+            self.forward_with(key, query=query)
+            self.assertEqual(len(self.notices()), count, (key, query))
