@@ -1,5 +1,6 @@
 -- 048: processes share the schedule of a sink with concurrency = 1. A session that calls no bound function does not load
 -- PL/pgSQL, and a bound function does not get the credentials that are stored only for forwards.
+-- The health check can read which fields were withheld from forwards.
 -- No table is read or rewritten. The programs of version 47 keep working.
 -- By hand: psql -1 -v ON_ERROR_STOP=1 -f 048_turns.sql
 
