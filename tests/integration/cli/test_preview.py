@@ -11,7 +11,7 @@ TABLES = "webhook_inbox webhook_reviews hookonce_history outbox hookonce_queue h
 class Preview(PauseCase):
     def preview(self, *args, code=0):
         before = [self.db.sql("TABLE " + table) for table in TABLES]
-        run = self.hookonce("preview", "--json", "--timeout", "1m", *args, code=code)
+        run = self.hookonce("preview", "--json", "--timeout", "1m", *args, "--config", self.conf, code=code)
         self.assertEqual([self.db.sql("TABLE " + table) for table in TABLES], before)
         return json.loads(run.stdout) if run.stdout else run.stderr
 

@@ -71,7 +71,7 @@ class RetentionKeys(Forward):
         self.write_conf(STRIPE)
         self.store(40)
         self.write_conf("nonsense = 1\n" + STRIPE)
-        run = self.hookonce("purge", "--database", self.db.url, code=None)
+        run = self.hookonce("purge", "--database", self.db.url, "--config", self.conf, code=None)
         self.assertEqual((run.returncode, self.left()), (0, {40: False}))
         self.assertIn("using the default for each time that no option gives", run.stderr)
 
@@ -83,7 +83,7 @@ class RetentionKeys(Forward):
         for text in *(top + STRIPE for top in invalid), *misplaced:
             self.write_conf(text)
             for options in (), ("--database", self.db.url):
-                run = self.hookonce("purge", *options, code=None)
+                run = self.hookonce("purge", *options, "--config", self.conf, code=None)
                 self.assertEqual((run.returncode, self.left()), (3, {40: True}), run)
                 self.assertRegex(run.stderr, "above the first section" if text in misplaced else r":\d+: ")
 
@@ -120,7 +120,7 @@ class RetentionKeys(Forward):
         for key, value in zip(KEYS, ("6m", "6M", "6 m", "1y 6m", "6m 1d", '"6m"')):
             self.write_conf("%s = %s\n%s" % (key, value, STRIPE))
             for options in (), ("--database", self.db.url, "--payload", "1d", "--keys", "30d"):
-                self.assertIn(key + " has the ambiguous unit m: write 6 months or 6 minutes", self.refusal("purge", *options))
+                self.assertIn(key + " has the ambiguous unit m: write 6 months or 6 minutes", self.refusal("purge", *options, "--config", self.conf))
         self.assertEqual(self.left(), {500: True})
 
     def test_minutes(self):

@@ -69,7 +69,7 @@ class BeforeMigrate(unittest.TestCase):
 class Roles(hook.Case):
     def setUp(self):
         super().setUp()
-        self.env = hook.environment()  # without the superuser's connection
+        self.write_conf(hook.ENDPOINT)  # a role's environment names its own file instead
         self.db.sql("REVOKE CREATE ON SCHEMA public FROM PUBLIC;"  # as it is since PostgreSQL 15
                     "CREATE FUNCTION fails(event jsonb) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'no'; END $$;"
                     "INSERT INTO webhook_handlers VALUES ('stripe', 'x.y', 'fails(jsonb)')")

@@ -33,7 +33,7 @@ class Case(Forward):
         return json.loads(self.cli(*args, "--json"))
 
     def says(self, *args, code=0):
-        run = self.hookonce(*args, code=code)
+        run = self.hookonce(*args, "--config", self.conf, code=code)
         return run.stderr + run.stdout
 
     def assertState(self, state):

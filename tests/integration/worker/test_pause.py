@@ -76,7 +76,7 @@ class Quick(Case):
             self.deliver(body)
         skip = ("skip", "--note", "x", "--yes", "--database", self.operator_url())
         for failures in ("--endpoint", "billing"), ("--state", "failing"):
-            self.hookonce(*skip, *failures, code=None)
+            self.hookonce(*skip, *failures, "--config", self.conf, code=None)
         self.assertEqual(set(self.states().values()), {("paused", 0)})
         self.cli(*skip, "by_id")
         self.cli(*skip, "--state", "paused", "--type", "unbound")

@@ -34,7 +34,8 @@ class Forward(Shape):
         self.db.sql("INSERT INTO hookonce_sinks (name, confirmed) VALUES ('%s', true) ON CONFLICT (name) DO UPDATE SET confirmed = true" % sink)
 
     def cli(self, *args):
-        return self.hookonce(*args).stdout
+        """Passes --config, because most commands ignore HOOKONCE_CONF when they get --database."""
+        return self.hookonce(*args, "--config", self.conf).stdout
 
     def dispatch(self, *args):
         """Returns the requests that one drain makes."""
