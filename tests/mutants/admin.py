@@ -78,7 +78,11 @@ MUTANTS = {
     10: (
         ("find trusts the index rows of 1.1.0", [("src/admin/search.sql", "(words[1] IS DISTINCT FROM 0)", "false")],
          ["cli/test_find_words.py::Words::test_rows_of_the_previous_release"]),
-        ("deliveries wait until a backup lets migrate pass", [("src/admin/schema.c", "{.lock_ms = 500}", "{.lock_ms = 0}")], ["upgrade/test_release6.py::Migration::test_during_a_backup"]),
+        ("deliveries wait until a backup lets migrate pass", [("src/admin/schema.c", ".lock_ms = 500", ".lock_ms = 0")], ["upgrade/test_release6.py::Migration::test_during_a_backup"]),
+        ("a migration scans the inbox", [("src/admin/schema.c", ".by_index = true", ".by_index = false")],
+         ["upgrade/test_large_inbox.py::LargeInbox::test_with_the_index_for_retention"]),
+        ("a migration lacks its index", [("src/admin/schema.sql", "HAVING bool_or(attname = 'purged_digest')", "HAVING false")],
+         ["upgrade/test_large_inbox.py::LargeInbox::test_before_that_index"]),
     ),
     12: (
         ("an action takes rows that were not counted", [("src/admin/events_change.sql", "(:receipt_qualifies AND (", "(:receipt_qualifies OR (")],

@@ -2,6 +2,8 @@
 
 MUTANTS = {
     9: (
+        ("a failing event hides a backlog", [("src/admin/health/delays.c", "overdue = i >= 0 &&", "overdue = false &&")],
+         ["health/test_delays.py::Delays::test_failing_event_hides_no_backlog"]),
         ("any snapshot of the type hides a thin event", [("src/admin/health/lapses.sql", "OVER (PARTITION BY type, object),", "OVER (PARTITION BY type),")],
          ["health/test_thin_events.py::ThinEvents::test_both_styles"]),
         ("thin events for a built-in handler go unnoticed", [("src/admin/health/lapses.c", 'handler_find("stripe", snapshot_type) != NULL', "false")],
