@@ -409,6 +409,15 @@ static void yield_turns(struct active_attempts *active)
     }
 }
 
+static bool calls_for_probe(struct active_attempts *active, const struct attempt *a)
+{
+    if (a->message.probe || !attempt_has_failed(a))
+        return false;
+    if (turns_probes_first(a->sink) && !a->inherited)
+        return turns_note_failure(&claim_of(active, a)->turns, a->result.status);
+    return attempt_backoff(a) > ATTEMPT_LONG_BACKOFF;
+}
+
 /* Tells a sink's next claim what a finished attempt or probe has changed. */
 static void prepare_next_claim(struct active_attempts *active, const struct attempt *a)
 {
@@ -447,7 +456,7 @@ static void retire(struct active_attempts *active, int64_t expired)
             recovery_note_probe(active->db, active->policy, a);
         else if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
             attempt_log(a, outbox_max_attempts(active->policy, a->sink));
-        active->owes_probe |= recovery_wants_probe(a);
+        active->owes_probe |= calls_for_probe(active, a);
         active->progressed |= a->state == ATTEMPT_ENDED && a->record == RECORD_DONE &&
                               (a->number == 1 || !attempt_has_failed(a));
         sdk_notes_add(active->notes, active->conf, a);

@@ -64,12 +64,6 @@ void recovery_signs(struct db *db, const struct outbox_policy *policy,
     }
 }
 
-bool recovery_wants_probe(const struct attempt *a)
-{
-    return !a->message.probe && attempt_has_failed(a) &&
-           (turns_probes_first(a->sink) || attempt_backoff(a) > ATTEMPT_LONG_BACKOFF);
-}
-
 struct attempt *recovery_probes(struct db *db, const struct conf *conf)
 {
     enum { SINK, TENANT };

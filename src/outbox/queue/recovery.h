@@ -20,8 +20,6 @@
 void recovery_signs(struct db *db, const struct outbox_policy *policy,
                     const struct attempt *attempts, const char *destinations);
 
-/* Returns whether the result of an attempt calls for a probe. */
-bool recovery_wants_probe(const struct attempt *a) MUST_CHECK;
 /* Returns a list of the probes that are due, as claimed attempts. No other dispatcher gets them. */
 struct attempt *recovery_probes(struct db *db, const struct conf *conf) MUST_CHECK;
 /* Stores the status of a probe that has ended, and acts on a sign. */

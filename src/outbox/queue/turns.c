@@ -18,6 +18,8 @@ enum {
     SERIES_MS = 300,
     /* Long enough for a probe and the next claim, however slow the route and the database are. */
     OWN_PROBE_MS = 15000,
+    /* A run of equal failures calls for one probe in this time. */
+    KNOWN_FAILURE_MS = 10000,
     /* With no more attempts than this, the last one comes too soon to make up for a run of cron. */
     FEW_ATTEMPTS = 12,
 };
@@ -100,6 +102,15 @@ void turns_note_result(struct turns *t)
 }
 
 /* Failures */
+
+bool turns_note_failure(struct turns *t, int status)
+{
+    if (status == t->known_status && clock_left(t->known_until) > 0)
+        return false;
+    t->known_status = status;
+    t->known_until = clock_ms() + KNOWN_FAILURE_MS;
+    return true;
+}
 
 /* Each early retry has used up an attempt without its wait. The last wait includes those that are
  * missing, so the attempts take as long as they would without any sign. */

@@ -34,6 +34,8 @@ struct turns {
     int64_t probed_until; /* it has started a probe for its next attempt, which needs no other */
     int64_t series_until; /* its next attempt directly follows another attempt or a probe */
     int64_t busy_since;   /* no claim since then has found the queue empty; 0: the last one has */
+    int known_status;     /* of the last failure that called for a probe */
+    int64_t known_until;  /* a failure with that status calls for no other */
 };
 
 /* Adds the members that turns_decide reads to a sink's options for a claim. spaced: the scheduler
@@ -50,6 +52,9 @@ void turns_note_claim(struct turns *t, bool got);
 void turns_note_probe(struct turns *t);
 /* Notes that the result of an attempt or a probe has been stored. */
 void turns_note_result(struct turns *t);
+/* Notes a failed attempt's status, and returns whether it calls for a probe. That probe sees the
+ * outage, so that a later one can see its end. */
+bool turns_note_failure(struct turns *t, int status) MUST_CHECK;
 
 /* Returns whether a probe precedes the sink's attempts. */
 bool turns_probes_first(const struct conf_sink *sink) MUST_CHECK;

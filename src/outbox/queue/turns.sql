@@ -51,9 +51,11 @@ SELECT name, turn, set_config('hookonce.tiers_' || (options ->> 'number'), CASE
                 WHERE state IN ('pending', 'sending', 'retrying') AND sink = name AND available_at <= now() LIMIT 1) IS NULL THEN 'idle'
          WHEN taken THEN 'taken'
          WHEN probe_awaited_until > now() THEN 'probing'
-         -- A route that was down may have recovered since its probe, however recent that is.
-         WHEN options ? 'probed'
-           OR probe_awaited_until > now() - interval '1 second' AND (probe_status BETWEEN 1 AND 499 OR options ? 'series') THEN 'probed'
+         -- A server that was down may have recovered since its probe, however recent that is, so only a series shares that probe.
+         -- If it was up, the failures are probably those of bad events, and frequent probes would only slow a series down.
+         WHEN options ? 'probed' OR now() - probe_awaited_until < CASE
+                WHEN probe_status BETWEEN 1 AND 499 AND options ? 'series' THEN interval '10 seconds'
+                WHEN probe_status BETWEEN 1 AND 499 OR options ? 'series' THEN interval '1 second' END THEN 'probed'
          WHEN
            -- include: turns_may_probe
            THEN 'needs_probe'

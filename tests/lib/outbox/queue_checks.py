@@ -22,8 +22,8 @@ class CheckedSite(queue_site.Site):
     def __init__(self, clock, seed, tenants, kinds, delays, unrouted, has_handler, max_attempts, takes_turns):
         """kinds and delays: each forward's class of application, and its delay in seconds."""
         keys = {sink: ["once = on"] * kind.once + ["delay = %ds" % delays[sink]] * (delays[sink] > 0) for sink, kind in kinds.items()}
-        super().__init__(clock, tenants, keys, unrouted, has_handler, takes_turns)
-        self.seed, self.max_attempts, self.unrouted = seed, max_attempts, unrouted
+        super().__init__(clock, tenants, keys, unrouted, has_handler, takes_turns, max_attempts)
+        self.seed, self.unrouted = seed, unrouted
         self.routes = [kind(self, sink, tenant, sink, delays[sink]) for sink, kind in kinds.items() for tenant in tenants]
         self.subscribers = [Plain(self, sink, "", "order") for sink in self.filters]
         self.apps = {app.name: app for app in self.routes + self.subscribers}

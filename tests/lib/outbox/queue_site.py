@@ -97,12 +97,13 @@ class Site:
     Commands and dispatchers read the configuration "conf", which the operator edits. "responder" is the same without edits,
     "spooling" has a spool and no database, "spool" has both, and "unrouted" lacks one forward."""
 
-    def __init__(self, clock, tenants, forwards, unrouted, has_handler, takes_turns):
-        """tenants: their names, or only "". forwards: further keys for each of FORWARDS. takes_turns: every sink has concurrency = 1."""
+    def __init__(self, clock, tenants, forwards, unrouted, has_handler, takes_turns, max_attempts):
+        """tenants: their names, or only "". forwards: further keys for each of FORWARDS. takes_turns: every sink has concurrency = 1.
+        It then also has the key max_attempts, because its schedule depends on that limit, and a worker has no option for it."""
         self.clock, self.began, self.log, self.faults = clock, clock.advance_to_monday(), [], []
         self.db, self.dump, self.responder, self.processes = hook.Database(), None, None, []
         self.dir = pathlib.Path(tempfile.mkdtemp(dir="/var/tmp"))  # a spool must not be on a tmpfs
-        self.tenants, self.forward_keys, self.takes_turns = tenants, forwards, takes_turns
+        self.tenants, self.forward_keys, self.takes_turns, self.max_attempts = tenants, forwards, takes_turns, max_attempts
         self.filters = dict.fromkeys(MESSAGE_SINKS if has_handler else (), MESSAGE_TYPES)  # None: the sink is removed
         self.servers = {sink: Server(self, Route) for sink in (*forwards, *self.filters)}
         self.api = Server(self, Api)
@@ -136,7 +137,7 @@ class Site:
         tenant = "{tenant}" if any(self.tenants) else ""
         files = "file:%s/%s" % (self.dir, tenant or "billing")
         forwards = [sink for sink in FORWARDS if sink != without]
-        limit = "concurrency = 1" * self.takes_turns
+        limit = "concurrency = 1\nmax_attempts = %d" % self.max_attempts if self.takes_turns else ""
         lines = ["# saved at %f" % self.clock.now(), "database = " + database, "spool = %s/files" % self.dir if spools else "",
                  "[endpoint billing]", "path = " + self.path(tenant), "provider = stripe", "secret = %s.secret" % files,
                  "api = " + self.api.url, "api_key = %s.key" % files, *("forward = " + sink for sink in forwards)]
