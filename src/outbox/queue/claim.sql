@@ -62,9 +62,13 @@ SELECT of_tenant.*
 --              A sink that takes turns has turn_ms, the length of a turn, and gets its tiers from turns_decide, under its number.
 --   $forwards  {sink: the endpoint that forwards to it, or ""}
 -- Returns the CLAIM_ columns of attempt.h.
-WITH
--- include: sink_queue_wanted
-, due AS (
+WITH held AS (
+  -- include: sink_queue_held
+), wanted AS (
+  SELECT * FROM jsonb_each($sinks) AS given (name, options)
+   WHERE name NOT IN (TABLE held)
+     AND name NOT IN (SELECT key FROM jsonb_each_text($forwards) JOIN hookonce_pauses ON endpoint = value)
+), due AS (
   SELECT of_sink.*, (options ->> 'turn_ms')::float8 AS turn_ms FROM wanted, LATERAL (
     SELECT of_tier.*
       FROM jsonb_to_recordset(coalesce(options -> 'tiers', nullif(current_setting('hookonce.tiers_' || (options ->> 'number'), true), '')::jsonb))

@@ -12,16 +12,6 @@
 -- The destinations that get no messages.
 SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
 
--- part: sink_queue_wanted
--- Follows WITH. Defines "wanted": the $sinks that are not held, and whose forwarding endpoint is not paused.
-held AS (
-  -- include: sink_queue_held
-), wanted AS (
-  SELECT * FROM jsonb_each($sinks) AS given (name, options)
-   WHERE name NOT IN (TABLE held)
-     AND name NOT IN (SELECT key FROM jsonb_each_text($forwards) JOIN hookonce_pauses ON endpoint = value)
-)
-
 -- part: sink_queue_overtaken
 -- An earlier event than the head q has been stored late or resent, and will take its place.
 (SELECT (ordered_at, message_id) < (q.ordered_at, q.message_id) FROM hookonce_queue

@@ -20,7 +20,7 @@
 /* What turns_decide (turns.sql) has found before a claim. */
 enum turn {
     TURN_FREE,        /* no delivery awaits a sign; or the sink does not take turns */
-    TURN_IDLE,        /* nothing is due */
+    TURN_IDLE,        /* nothing is due, or the sink is held */
     TURN_PROBED,      /* the last probe is recent enough */
     TURN_TAKEN,       /* due deliveries wait for another attempt */
     TURN_PROBING,     /* they wait for a probe to end, or to be allowed */

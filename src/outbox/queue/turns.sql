@@ -26,8 +26,6 @@ SELECT pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 47)
 --   probed, series    as in struct turns
 --   backlog           this process has been sending without a break
 --   spaced            this process is leaving a gap between retries
-WITH
--- include: sink_queue_wanted
 SELECT name, turn, set_config('hookonce.tiers_' || (options ->> 'number'), CASE
          WHEN turn NOT IN ('free', 'probed') THEN '[]'
          WHEN retries_yield_until > now() AND options ? 'spaced' THEN jsonb_build_array(options -> 'untried')
@@ -39,16 +37,19 @@ SELECT name, turn, set_config('hookonce.tiers_' || (options ->> 'number'), CASE
                  ORDER BY tenant, available_at LIMIT 1))
            THEN jsonb_build_array(options -> 'retries', options -> 'untried')
          ELSE jsonb_build_array(options -> 'untried', options -> 'retries') END::text, true) IS NULL
-  FROM wanted
+  FROM jsonb_each($sinks) AS given (name, options)
        LEFT JOIN LATERAL (SELECT probed_at, probe_status, probe_awaited_until, retries_yield_until FROM hookonce_sinks
-                           WHERE name = wanted.name OFFSET 0) AS s ON true, LATERAL (
+                           WHERE name = given.name OFFSET 0) AS s ON true, LATERAL (
          -- include: turns_leases
        ) AS leases, LATERAL (
        SELECT CASE
          WHEN taken IS NOT TRUE AND (
                 SELECT true FROM hookonce_queue WHERE options ? 'probes' AND outage = name AND lease_token IS NULL LIMIT 1) IS NULL THEN 'free'
          WHEN (SELECT true FROM hookonce_queue
-                WHERE state IN ('pending', 'sending', 'retrying') AND sink = name AND available_at <= now() LIMIT 1) IS NULL THEN 'idle'
+                WHERE state IN ('pending', 'sending', 'retrying') AND sink = name AND available_at <= now() LIMIT 1) IS NULL
+           OR (SELECT true FROM hookonce_pauses WHERE endpoint = $forwards ->> name) OR name = ANY (ARRAY(
+                -- include: sink_queue_held
+              )) THEN 'idle'
          WHEN taken THEN 'taken'
          WHEN probe_awaited_until > now() THEN 'probing'
          -- A server that was down may have recovered since its probe, however recent that is, so only a series shares that probe.
