@@ -310,10 +310,6 @@ class Backlog(hook.Case):
         return (hook.event("evt_1", "customer.updated", {"slower_than": "evt_2", **first}),
                 hook.event("evt_2", "customer.updated", {"starts_after": "evt_1", **second}))
 
-    def command(self, *args):
-        run = subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, 0, run)
-
     def configure(self, site, top, edit):
         """The endpoint's section is the one that setup writes, after edit."""
         db, directory = hook.Database(), self.enterContext(tempfile.TemporaryDirectory())
@@ -322,8 +318,8 @@ class Backlog(hook.Case):
         self.env = hook.environment(HOOKONCE_CONF=str(conf), TMPDIR=directory, STATE_DIRECTORY=directory, SECRET=hook.SECRET)
         conf.touch(0o600)
         conf.write_text("database = %s\n[endpoint other]\npath = /other\nprovider = github\nsecret = k3y0123456789\n" % db.url)
-        self.command("setup", "--yes", "--server", "none", "--config", str(conf), "--user", pwd.getpwuid(os.geteuid()).pw_name, "--provider", "stripe",
-                     "--endpoint", "billing", "--path", hook.PATH, "--secret", "env:SECRET", "--forward", site.url)
+        self.hookonce("setup", "--yes", "--server", "none", "--config", str(conf), "--user", pwd.getpwuid(os.geteuid()).pw_name, "--provider", "stripe",
+                      "--endpoint", "billing", "--path", hook.PATH, "--secret", "env:SECRET", "--forward", site.url)
         section = "".join(conf.read_text().partition("[endpoint billing]")[1:])
         conf.write_text("database = %s\n%s\n%stimeout = 10m\n" % (db.url, top, edit(section)))
 
@@ -338,19 +334,19 @@ class Backlog(hook.Case):
 
     def cron(self, events):
         self.post(events)
-        self.command("worker", "--drain", "--max-time", "4m")
+        self.drain_queue("--max-time", "4m")
 
     def drain(self, events):
         self.post(events)
 
     def pause(self, events):
         """The dispatcher has two processes, as under systemd."""
-        self.command("forward", "pause", "billing")
+        self.hookonce("forward", "pause", "billing")
         dispatcher = subprocess.Popen([hook.OPERATOR, "dispatch", "--jobs", "2"], env=self.env, stderr=subprocess.DEVNULL)
         self.addCleanup(dispatcher.wait)
         self.addCleanup(dispatcher.terminate)
         self.post(events)
-        self.command("forward", "resume", "billing")
+        self.hookonce("forward", "resume", "billing")
 
     def account_after(self, habit, sender, api_seconds, edit):
         site = harm_sites.Accounts(api_seconds)

@@ -262,7 +262,7 @@ class Causes(Case):
         file = pathlib.Path(self.dir, "wise.cer")
         file.write_bytes(der(certificate("old")) + der(certificate("new")))
         self.write_conf("[endpoint e]\npath = /e\nprovider = stripe\nsecret = %s\n" % hook.SECRET)
-        run = self.hookonce("setup", "--yes", "--provider", "wise", "--secret", "file:%s" % file, "--server", "none", "--config", self.conf, code=None)
+        run = self.hookonce("setup", "--yes", "--provider", "wise", "--secret", "file:%s" % file, "--server", "none", code=None)
         responder = self.responder()
         for name in "old", "new":
             answer = responder.post("/webhooks/wise", BODY, {"HTTP_X_SIGNATURE_SHA256": b64(key(name).sign(BODY))})

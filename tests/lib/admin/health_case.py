@@ -108,9 +108,6 @@ class Case(dashboard_case.Program):
         self.write_conf("page_operators = anna", top, hook.ENDPOINT.replace(hook.SECRET, secret),
                         "api = " + self.server.url, "api_key = rk_live_1", more, database=database)
 
-    def run_(self, *args):
-        return self.hookonce(*args, code=None)
-
     def ok(self, *args):
         return self.hookonce(*args).stdout
 

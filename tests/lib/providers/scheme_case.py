@@ -28,15 +28,9 @@ class Shape(hook.Case):
         self.conf = os.path.join(self.dir, "hookonce.conf")
         self.env = hook.environment(HOOKONCE_CONF=self.conf)
 
-    def configure(self, text):
-        self.write_conf(text)
-
     def start(self, text):
         self.write_conf(text)
         return self.responder()
-
-    def send(self, r, path, body, variables, method="POST"):
-        return r.post(path, body, variables, method)
 
     def receipts(self):
         return self.db.sql("SELECT event_id, event_type, deliveries FROM webhook_inbox ORDER BY received_at, event_id")
@@ -45,9 +39,6 @@ class Shape(hook.Case):
         """The message about a configuration."""
         self.write_conf(text)
         return self.hookonce("config", code=3).stderr
-
-    def operator(self, *args, **more):
-        return subprocess.run([hook.OPERATOR, *args, "--config", self.conf], capture_output=True, text=True, **more)
 
 
 def openssl(*args, text=b""):

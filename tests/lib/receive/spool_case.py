@@ -2,7 +2,6 @@
 import hmac
 import os
 import shutil
-import subprocess
 import tempfile
 import time
 import unittest
@@ -55,11 +54,6 @@ class Case(hook.Case):
     def fill(self, *ids):
         for event_id in ids:
             self.send(push(event_id))
-
-    def command(self, *args, code=0, wrap=()):
-        run = subprocess.run([*wrap, hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, code, run)
-        return run
 
     def drain(self, *args, code=0, **more):
         self.configure(*args, **more)
