@@ -4,7 +4,6 @@
 #include "inbox/text_receipt.h"
 #include "provider/called_url.h"
 #include "provider/challenge.h"
-#include "provider/id_rules.h"
 #include "provider/request_context.h"
 #include "provider/test_mark.h"
 #include "provider/url_check.h"
@@ -249,14 +248,27 @@ static bool is_forward(const struct http_request *request)
             http_param(request, "HTTP_HOOKONCE_EVENT_ID") != NULL);
 }
 
+/* Returns whether a forward's event has a random id. If it is in a list, it is the only element. */
+static bool is_always_new(const struct request *r)
+{
+    struct event first = {0};
+    const bool in_list = r->elements.get != NULL && r->elements.count > 0 &&
+                         r->elements.get(r->elements.self, 0, &first) == ST_OK;
+    const struct event *event = in_list ? &first : &r->event;
+    const bool is_random = event->id != NULL && event->random_id[0] != '\0' &&
+                           strstr(event->id, event->random_id) != NULL;
+
+    event_release(&first);
+    return is_random;
+}
+
 /* A forward that returns is normally a duplicate, and the header Hookonce-Outcome makes its attempt
  * fail. That is not enough if every request is a new event, which would be forwarded in turn, or if
  * a proxy removes hookonce's headers. */
 static bool may_loop(const struct request *r)
 {
     return r->endpoint->forwards.count > 0 && is_forward(r->http) &&
-           (http_header(r->http, "Hookonce-Key") == NULL ||
-            id_per_request(request_scheme(r), NULL));
+           (http_header(r->http, "Hookonce-Key") == NULL || is_always_new(r));
 }
 
 enum status intake_request(const struct conf *conf, struct request *r, bool skips_signature)
@@ -282,11 +294,11 @@ enum status intake_request(const struct conf *conf, struct request *r, bool skip
         return ST_OK;
 
     status = verify_and_parse(r, skips_signature);
-    if (status == ST_OK && may_loop(r))
-        return ST_RETURNED;
     r->challenge = signed_challenge(r);
     if (status == ST_OK && r->challenge == NULL)
         status = request_split(r);
+    if (status == ST_OK && may_loop(r))
+        return ST_RETURNED;
     if (status == ST_OK)
         status = request_follow_up(r);
     if (status == ST_OK)

@@ -6,6 +6,7 @@
 #include "driver.h"
 #include "http/excerpt.h"
 #include "http/own_response.h"
+#include "inbox/receipt.h"
 #include "outbox/review_reasons.h"
 #include "outbox/sink_request.h"
 #include "outbox/sink_response.h"
@@ -207,8 +208,9 @@ static void read_return(struct sink_attempt *a, const struct web_response *respo
 {
     const struct conf_endpoint *e = a->sink->forwarded;
 
-    a->result.gone =
-        response->outcome[0] != '\0' && e != NULL && id_per_request(e->policy.scheme, NULL);
+    a->result.gone = response->outcome[0] != '\0' &&
+                     strstr(response->outcome, outcome_word(OUTCOME_DUPLICATE)) == NULL &&
+                     e != NULL && id_per_request(e->policy.scheme, NULL);
     snprintf(
         a->result.error, SINK_ERROR_MAX,
         "HTTP %d from hookonce itself: forward to the application's URL instead. A rule for that "
