@@ -72,7 +72,7 @@ class Configuration(hook.Case):
         self.assertEqual(self.cgi(hook.paid("evt_2")).status, 404)
         self.assertIn("evt_1", self.hookonce(*shlex.split(unfinished.removeprefix("sudo hookonce ")), code=None).stdout)
         self.assertEqual(guides.missing_lines(shown, self.hookonce("causes", code=None).stdout), [])
-        self.assertEqual(self.hookonce(*shlex.split(skip + " --yes".removeprefix("sudo hookonce ")), code=None).returncode, 0)
+        self.assertEqual(self.hookonce(*shlex.split(skip.removeprefix("sudo hookonce ")), "--yes", code=None).returncode, 0)
         self.assertNotIn("evt_1", self.hookonce(*shlex.split(unfinished.removeprefix("sudo hookonce ")), code=None).stdout)
 
 
