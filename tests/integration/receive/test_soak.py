@@ -143,7 +143,8 @@ class Soak(hook.Case):
         self.addCleanup(folder.cleanup)
         endpoints = ("[endpoint %s]\npath = /%s\nprovider = stripe\nsecret = %s\nmode = %s\n" % (mode, mode, hook.SECRET, mode)
                      + soak_forwards.configuration(mode, self.application_port) for mode in MODES)
-        self.write_conf("spool = %s/spool" % folder.name, *endpoints,
+        self.spool = folder.name + "/spool"
+        self.write_conf("spool = " + self.spool, *endpoints,
                         "[sink http]\ntype = http\nurl = %s\nsecret = whsec_%s\ntimeout = 2s" % (receiver.url, KEY))
         self.hookonce("config")
 
@@ -229,6 +230,6 @@ class Soak(hook.Case):
         self.assertEqual(self.db.sql("SELECT count(*), count(published_at) FROM outbox WHERE sink IS NULL"), [(str(t["invoices"]),) * 2])
         self.assertEqual(self.db.sql("SELECT last_error, sink, attempts, state FROM hookonce_queue"), [])
         self.assertEqual(self.db.count("outbox", "published_at IS NULL"), 0)
-        self.assertEqual(os.listdir(os.path.dirname(self.conf) + "/spool/new"), [])
+        self.assertEqual(os.listdir(self.spool + "/new"), [])
         self.assertEqual(len(self.got), t["invoices"])
         self.forwards.check(self)
