@@ -29,10 +29,12 @@ SELECT pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 47)
 SELECT name, turn, set_config('hookonce.tiers_' || (options ->> 'number'), CASE
          WHEN turn NOT IN ('free', 'probed') THEN '[]'
          WHEN retries_yield_until > now() AND options ? 'spaced' THEN jsonb_build_array(options -> 'untried')
-         -- A retry that has spent its places is probably a bad event. It goes first only in a backlog, where it would starve.
+         -- A retry that is not in its old place will probably fail if it has spent its places, or if another has just failed. It
+         -- then goes first only in a backlog, where it would starve. Otherwise short runs could send nothing but such retries.
          WHEN (retries_yield_until > now()) IS NOT TRUE AND (expired OR (
                 SELECT (available_at <= now() OR tenant <> '')
-                       AND (options ? 'backlog' OR early_retries < (options ->> 'places')::integer OR available_at <= waiting_since)
+                       AND (options ? 'backlog' OR available_at <= waiting_since
+                            OR early_retries < (options ->> 'places')::integer AND (retries_yield_until > now() - interval '30 seconds') IS NOT TRUE)
                   FROM hookonce_queue WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state) = (name, 'retrying')
                  ORDER BY tenant, available_at LIMIT 1))
            THEN jsonb_build_array(options -> 'retries', options -> 'untried')
