@@ -83,6 +83,7 @@ class Both:
         self.db.sql(TELL)
         self.start_tenants()
         self.until_one_statement("told")
+        self.assertEqual(self.apply([self.event(shop, "plan.updated", "same") for shop in SHOPS]), len(SHOPS))
         self.apply([self.event(shop, "told", name) for shop, name in zip(SHOPS, ("same", "same", "other", "same"))])
         self.assertEqual(self.db.sql("SELECT aggregate_id, source_endpoint FROM outbox ORDER BY 1"), [("shops/" + shop,) * 2 for shop in SHOPS])
 
