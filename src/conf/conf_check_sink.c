@@ -1,6 +1,7 @@
 /* Validates the sinks, reads their secrets, and links each endpoint to the sinks that it forwards
  * to. */
 #include "common/digest.h"
+#include "common/url.h"
 #include "conf/placeholder.h"
 #include "conf_keys.h"
 #include "provider/request_context.h"
@@ -103,14 +104,12 @@ static void identify_route(struct conf_reader *r, struct conf_sink *sink)
     const char *text = sink->type == SINK_HTTP   ? sink->policy.url
                        : sink->type == SINK_EXEC ? sink->command
                                                  : "";
-    const char *host = sink->type == SINK_HTTP ? strstr(text, "://") + strlen("://") : text;
-    const char *rest = sink->type == SINK_HTTP ? host + strcspn(host, "/?#") : text;
+    const struct url url =
+        sink->type == SINK_HTTP ? url_split(text) : (struct url){.login = text, .host = text};
+    const struct digest_part parts[2] = {{text, (size_t)(url.login - text)},
+                                         {url.host, strlen(url.host)}};
     unsigned char digest[DIGEST_MAX];
-    struct digest_part parts[2] = {{text, (size_t)(host - text)}};
 
-    while (rest > host && rest[-1] != '@')
-        rest--;
-    parts[1] = (struct digest_part){rest, strlen(rest)};
     if (digest_hmac(DIGEST_SHA256, "route", strlen("route"), parts, 2, digest) != ST_OK)
         r->target.conf->starved = true;
     else
@@ -142,6 +141,9 @@ void conf_check_sink(struct conf_reader *r, struct conf_sink *sink)
     if (sink->concurrency == 0)
         sink->concurrency = sink->type == SINK_EXEC ? 1 : CONF_CONCURRENCY;
     check_http_keys(r, sink);
+    if (conf_reader_ok(r) && http && !conf_is_reference(sink->url.text) &&
+        !conf_is_url(sink->url.text))
+        resolve_url(r, sink); /* reports it also to the health check, which reads no secrets */
     if (r->lookup->need == CONF_NO_SECRETS)
         return;
     if (conf_reader_ok(r) && http)
@@ -288,8 +290,8 @@ static void link_sink(struct conf_reader *r, struct conf_endpoint *e, int n)
     if (sink->type == SINK_UNSET && sink->command == NULL)
         sink->type = SINK_HTTP;
     inherit_settings(r, e, sink);
-    if (sink->wrong != NULL)
-        conf_error(r, written->line, "cannot forward to \"%s\": %s", sink->name, sink->wrong);
+    if (e->wrong == NULL)
+        e->wrong = sink->wrong;
 }
 
 static void check_sink_keys(struct conf_reader *r, struct conf_sink *sink)

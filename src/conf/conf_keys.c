@@ -338,3 +338,29 @@ const struct conf_key conf_main_keys[] = {
      .help = "API key for reconcile and mollie-classic; PayPal: CLIENT_ID:SECRET"},
 };
 const size_t conf_main_count = ARRAY_LEN(conf_main_keys);
+
+#define A_TIME "must be forever, or a time of at most 100 years, such as 90d, 6 months or 2 years"
+
+const struct conf_key conf_retention_keys[KEEP_KINDS] = {
+    [KEEP_PAYLOADS] = {CONF_GLOBAL, "keep_payloads", CONF_RETENTION, IN_CONF(keep[KEEP_PAYLOADS]),
+                       "30d", .job = JOB_PURGE, .wrong = A_TIME,
+                       .help = "how long purge keeps the payload of a processed event"},
+    [KEEP_RECEIPTS] =
+        {CONF_GLOBAL, "keep_receipts", CONF_RETENTION, IN_CONF(keep[KEEP_RECEIPTS]), "400d",
+         .min = KEEP_RECEIPTS_MIN_DAYS * 86400L, .job = JOB_PURGE,
+         .wrong =
+             "must be a time from 30d to 100 years, or forever: without its receipt, a late redelivery is processed as a new event",
+         .help = "how long purge keeps the receipt by which a duplicate is recognized"},
+    [KEEP_DEAD_LETTERS] = {CONF_GLOBAL, "keep_dead_letters", CONF_RETENTION,
+                           IN_CONF(keep[KEEP_DEAD_LETTERS]), "forever", .job = JOB_PURGE,
+                           .wrong = A_TIME, .help = "how long purge keeps a dead-lettered event"},
+    [KEEP_MESSAGES] = {CONF_GLOBAL, "keep_messages", CONF_RETENTION, IN_CONF(keep[KEEP_MESSAGES]),
+                       "forever", .job = JOB_PURGE, .wrong = A_TIME,
+                       .help = "how long purge keeps the payload of a handler's delivered message"},
+    [KEEP_REVIEWS] = {CONF_GLOBAL, "keep_reviews", CONF_RETENTION, IN_CONF(keep[KEEP_REVIEWS]),
+                      "forever", .job = JOB_PURGE, .wrong = A_TIME,
+                      .help = "how long purge keeps a resolved review"},
+    [KEEP_RESPONSES] = {CONF_GLOBAL, "keep_responses", CONF_RETENTION,
+                        IN_CONF(keep[KEEP_RESPONSES]), "60d", .job = JOB_PURGE, .wrong = A_TIME,
+                        .help = "how long purge keeps the hourly counts of responses"},
+};

@@ -5,7 +5,7 @@
  *    (conf_defaults.c) and resolve the secrets (conf_secret.c).
  *
  * The tables of keys are in conf_keys.c, conf_hmac.c, conf_jwt.c, retry.c, conf_sink.c,
- * conf_alerts.c and conf_retention.c. conf_errors.c decides what an error stops. */
+ * and conf_alerts.c. conf_errors.c decides what an error stops. */
 #ifndef HOOKONCE_CONF_KEYS_H
 #define HOOKONCE_CONF_KEYS_H
 
@@ -289,10 +289,7 @@ extern const struct conf_key conf_alert_keys[];
 extern const size_t conf_alert_count;
 extern const struct conf_key conf_retention_keys[KEEP_KINDS];
 
-/* Parses the value of one of conf_retention_keys. Returns NULL, or what is wrong. */
-const char *conf_set_retention(const struct conf_key *key, struct conf_target *target,
-                               const char *value, int64_t *seconds);
-/* Stops purge if a line that was not understood may be meant as one of these keys. */
+/* Stops purge if a line that was not understood may be meant as a keep_ key. */
 void conf_suspect_retention(struct conf_reader *r, const char *line);
 /* Completes these keys and checks them against each other, also after a fatal error. */
 void conf_check_retention(struct conf_reader *r);

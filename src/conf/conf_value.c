@@ -271,6 +271,55 @@ static bool parse_number(const struct conf_key *key, const char *value, int *out
     return true;
 }
 
+int64_t conf_retention_seconds(const char *text)
+{
+    int64_t ms;
+
+    if (strcasecmp(text, "forever") == 0)
+        return KEEP_FOREVER;
+    return conf_time_up_to(text, DAY_MS * 365 * 100, &ms) ? ms / 1000 : 0;
+}
+
+void conf_retention_text(int64_t seconds, struct buf *out)
+{
+    if (seconds == KEEP_FOREVER)
+        buf_text(out, "forever");
+    else
+        conf_time_text_with(seconds, "min", out);
+}
+
+/* Finds a number whose unit is a bare m, and returns its digits and their count; NULL: none. */
+static const char *find_bare_m(const char *text, int *len)
+{
+    static const char digits[] = "0123456789";
+
+    for (; *(text += strcspn(text, digits)) != '\0'; text += *len) {
+        const char *unit = text + (*len = (int)strspn(text, digits));
+
+        unit += strspn(unit, " ");
+        if (tolower((unsigned char)unit[0]) == 'm' && !isalpha((unsigned char)unit[1]))
+            return text;
+    }
+    return NULL;
+}
+
+static const char *set_retention(const struct conf_key *key, struct conf_target *t,
+                                 const char *value, int64_t *seconds)
+{
+    char message[160];
+    int len;
+    const char *number = find_bare_m(value, &len), *kept;
+
+    *seconds = conf_retention_seconds(value);
+    if (number == NULL)
+        return *seconds > 0 && *seconds >= key->min ? NULL : key->wrong;
+    snprintf(message, sizeof(message),
+             "has the ambiguous unit m: write %.*s months or %.*s minutes", len, number, len,
+             number);
+    kept = conf_keep(t->conf, message);
+    return kept != NULL ? kept : key->wrong;
+}
+
 static bool parse_size(const struct conf_key *key, const char *value, size_t *out)
 {
     long bytes;
@@ -296,7 +345,7 @@ const char *conf_set(const struct conf_key *key, struct conf_target *t, const ch
     case CONF_SECONDS:
         return parse_seconds(key, value, at) ? NULL : key->wrong;
     case CONF_RETENTION:
-        return conf_set_retention(key, t, value, at);
+        return set_retention(key, t, value, at);
     case CONF_NUMBER:
         return parse_number(key, value, at) ? NULL : key->wrong;
     case CONF_SIZE:

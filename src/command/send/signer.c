@@ -388,6 +388,9 @@ enum status signer_target_url(struct signer *signer, const char *given, struct b
 {
     if (given != NULL)
         buf_text(url, given);
+    else if (signer->path != NULL && signer->conf->base_url == NULL &&
+             signer->conf->errors[JOB_NONE] != NULL) /* the ignored line may be base_url */
+        return cmd_fail(ST_CONF, "nothing was sent: correct the configuration, or use --url URL");
     else if (signer->path != NULL)
         write_endpoint_url(signer, url);
     else

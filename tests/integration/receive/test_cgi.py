@@ -319,7 +319,7 @@ class Configuration(hook.Case):
             (g + "account = 7\n", 6, "account", "must be"),
             (g + "mode = later\n", 6, "mode", "use sync, async or auto"),
             (g + "deadline = 5s\n", 6, "deadline", "100ms to 4s"),
-            ("drain = x\n" + g, 1, "drain", "must be off"),
+            ("schema = a.b\n" + g, 1, "schema", "must be a single"),
             (g + "path = /b\n", 6, 'duplicate key "path"', "remove one"),
             (g + "nonsense\n", 6, "syntax error", ""),
             (g + "secret =\n", 6, "is empty", ""),
