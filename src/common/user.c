@@ -1,5 +1,6 @@
 #include "common/user.h"
 
+#include <errno.h>
 #include <grp.h>
 #include <limits.h>
 #include <pwd.h>
@@ -49,11 +50,13 @@ const char *user_home(void)
 
 const char *user_name(char name[USER_NAME_MAX])
 {
+    const int error = errno; /* messages name the user beside strerror(errno) */
     const struct passwd *user = getpwuid(geteuid());
 
     if (user != NULL)
         snprintf(name, USER_NAME_MAX, "%s", user->pw_name);
     else
         snprintf(name, USER_NAME_MAX, "uid %ld", (long)geteuid());
+    errno = error;
     return name;
 }

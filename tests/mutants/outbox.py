@@ -77,7 +77,7 @@ MUTANTS = {
         ("a command outlives a killed dispatcher", [("src/outbox/sink/exec.c", "fds[0].revents != 0 || ", "")],
          ["outbox/test_sink_transport.py::Commands::test_dispatcher_killed"]),
         ("a command outlives its lease", [("src/outbox/sink/exec.c", " || lease_left(w->run) == 0", "")],
-         ["sink_pool/command_ends_with_its_timeout"]),
+         ["sink_pool/command_ends_with_its_lease"]),
         ("a command outlives a killed watchdog", [("src/outbox/sink/exec.c", "set_kill_switch(w, getpid());", "")],
          ["outbox/test_sink_transport.py::Commands::test_watchdog_killed_too"]),
         ("a failed command's jobs run beside its retry", [("src/outbox/sink/exec.c", " || w->run->code != 0", "")],

@@ -21,7 +21,7 @@ class Unreadable(hook.Case):
             finding, = self.rejections()
             self.assertIn(reason + ": verified but unreadable", finding["error"])
             self.assertIn("correct the body", finding["advice"])
-            self.assertIn('reason="%s"' % reason, self.hookonce("metrics").stdout)
+            self.assertIn('reason="%s"' % reason, self.hookonce("status", "--prometheus").stdout)
 
     def test_a_wrong_secret_is_still_reported_beside_it(self):
         self.write_conf(hook.ENDPOINT)

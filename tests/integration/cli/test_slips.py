@@ -28,7 +28,7 @@ class Slips(hook.Case):
 
     def test_send_locates_the_fault_behind_not_json(self):
         """Whatever the file begins with."""
-        receiver = Receiver(lambda request: (400, {}, b'{"error":"not_json"}'))
+        receiver = Receiver(lambda request: (400, {}, b'{"error":"not_json"}\n'))
         self.addCleanup(receiver.close)
         for text, position in (("\n  // an event\n{}", "2, column 3"), ("'{}'", "1, column 1"), ('"id": 1', "1, column 5")):
             run = self.hookonce("send", "--url", receiver.url, "--secret", hook.SECRET, self.write(text), code=None)
