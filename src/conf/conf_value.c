@@ -307,7 +307,7 @@ static const char *set_retention(const struct conf_key *key, struct conf_target 
                                  const char *value, int64_t *seconds)
 {
     char message[160];
-    int len;
+    int len = 0;
     const char *number = find_bare_m(value, &len), *kept;
 
     *seconds = conf_retention_seconds(value);
