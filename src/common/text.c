@@ -254,7 +254,7 @@ static void print_below(FILE *to, const char *text, int width)
 void text_table(FILE *to, const struct text_column *columns, int count,
                 const struct text_rows *rows, int width)
 {
-    struct layout l;
+    struct layout l = {0};
 
     if (count < 1 || count > COLUMNS_MAX)
         return;
