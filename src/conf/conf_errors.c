@@ -28,6 +28,7 @@ bool conf_reader_ok(const struct conf_reader *r)
 
 void conf_error(struct conf_reader *r, int line, const char *format, ...)
 {
+    const char *source = r->target.conf->source;
     const char **wrong = error_of(&r->target);
     char where[32] = "", own[CONF_ERROR_MAX] = "", *error = wrong == NULL ? r->error : own;
     va_list args;
@@ -37,7 +38,7 @@ void conf_error(struct conf_reader *r, int line, const char *format, ...)
         return;
     if (line > 0 && r->file != NULL)
         snprintf(where, sizeof(where), ":%d", line);
-    len = snprintf(error, CONF_ERROR_MAX, "%s%s: ", r->target.conf->source, where);
+    len = snprintf(error, CONF_ERROR_MAX, "%s%s: ", source, where);
     va_start(args, format);
     if (len >= 0 && len < CONF_ERROR_MAX)
         vsnprintf(error + len, (size_t)(CONF_ERROR_MAX - len), format, args);
