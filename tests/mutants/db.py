@@ -158,7 +158,7 @@ MUTANTS = {
          ["database/test_backup_restore.py::Moves::test_pg_upgrade"]),
         ("a binding is lost when its function is renamed", [("db/migrations/007_bindings.sql", "AND webhook_known_as(oid) = known_as", "AND false")],
          ["worker/test_sql_handlers.py::Bound::test_dropped_and_renamed"]),
-        ("a binding does not move to another server", [("db/migrations/047_waiting_times.sql", ":= to_regprocedure(handler);", ":= NULL;")],
+        ("a binding does not move to another server", [("db/migrations/048_turns.sql", ":= to_regprocedure(handler);", ":= NULL;")],
          ["database/test_backup_restore.py::Moves::test_pg_upgrade"]),
         ("a migration writes the inbox anew", [("db/migrations/007_bindings.sql", "    ADD known_as text;", "    ADD known_as text;\nALTER TABLE webhook_inbox ADD n bigserial;")],
          ["upgrade/test_release6.py::Migration::test_large_tables_stay"]),
