@@ -167,7 +167,8 @@ enum status turns_restore_places(struct db *db, const char *destination, int max
         db_until(db, clock_ms() + SINK_QUEUE_MS);
         status = sink_queue_query(db,
                                   SQL(turns_restore_places, .destination = TEXT(destination),
-                                      .places = INT(PLACES), .hurries_below = INT(hurries_below),
+                                      .from_probe = BOOL(from_probe), .places = INT(PLACES),
+                                      .hurries_below = INT(hurries_below),
                                       .long_backoff = INT(ATTEMPT_LONG_BACKOFF),
                                       .most = INT(SINK_QUEUE_BATCH)),
                                   &rows);
@@ -184,6 +185,5 @@ enum status turns_end_probe(struct db *db, const struct attempt *probe, bool is_
 {
     if (!turns_probes_first(probe->sink) || (probe->ms >= TURNS_PROBE_WAIT_MS && !is_sign))
         return ST_OK;
-    return store_hint(
-        db, SQL(turns_end_probe, .sink = TEXT(probe->sink->name), .is_sign = BOOL(is_sign)));
+    return store_hint(db, SQL(turns_end_probe, .sink = TEXT(probe->sink->name)));
 }

@@ -74,7 +74,11 @@ INSERT INTO hookonce_sinks (name, retries_yield_until) VALUES ($sink, now() + $m
 -- A delivery's first $places early retries start from its old place; the others are as in recovery_bring_forward. A short
 -- backoff is cut only for a delivery with fewer than $hurries_below attempts.
 -- A delivery that is not moved stops awaiting a sign too, or every success would read it again.
-WITH waiting AS (
+-- After a probe's sign, the retries are expected to succeed, so they no longer yield. That must be in this transaction,
+-- because other processes claim as soon as no delivery awaits a sign.
+WITH unyielding AS (
+  UPDATE hookonce_sinks SET retries_yield_until = NULL WHERE name = $destination AND $from_probe
+), waiting AS (
   SELECT ctid AS row_version, CASE
            WHEN early_retries < $places AND (is_long OR available_at <= now() OR attempts < $hurries_below) THEN least(waiting_since, now())
            WHEN is_long THEN now() END AS due_at
@@ -89,7 +93,4 @@ WITH waiting AS (
 SELECT count(*), count(due_at) FROM changed
 
 -- name: turns_end_probe
--- After a sign, the retries are expected to succeed, so they no longer yield.
-UPDATE hookonce_sinks
-   SET probe_awaited_until = least(probe_awaited_until, now()), retries_yield_until = CASE WHEN NOT $is_sign THEN retries_yield_until END
- WHERE name = $sink
+UPDATE hookonce_sinks SET probe_awaited_until = least(probe_awaited_until, now()) WHERE name = $sink

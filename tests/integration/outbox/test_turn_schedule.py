@@ -63,6 +63,19 @@ class Places(Schedule):
         self.assertEqual(self.run_with(), ["a", "b", "c", "d"])
         self.assertEqual({probe.path for probe in self.route.probes}, {"/hookonce-probe"})
 
+    def test_other_process_keeps_the_order_while_a_probe_ends(self) -> None:
+        """The trigger holds up the probing process after it has restored the places."""
+        self.begin()
+        self.add_retries(["a"], attempts=6, due_in=48)
+        self.add("b")
+        self.db.sql("UPDATE hookonce_sinks SET probe_status = 503, probed_at = now(), probe_awaited_until = now(), retries_yield_until = now() + interval '1 h'")
+        self.db.sql("CREATE FUNCTION linger() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(1); RETURN NEW; END';"
+                    "CREATE TRIGGER linger BEFORE UPDATE ON hookonce_sinks FOR EACH ROW"
+                    " WHEN (NEW.probe_awaited_until < OLD.probe_awaited_until) EXECUTE FUNCTION linger()")
+        self.addCleanup(self.db.sql, "DROP FUNCTION linger CASCADE")
+        self.drain("--jobs", "2")
+        self.assertEqual(self.requests(), ["a", "b"])
+
     def test_two_places(self) -> None:
         self.begin()
         self.add_retries(["bad"], attempts=6, due_in=48)
