@@ -99,12 +99,12 @@ class Outages:
         process.stdin.close()
         self.test.assertAnswer(hook.Answer(process.stdout.read(), ""), 200, "accepted")
 
-    def is_settled(self, began: float) -> bool:
-        """Whether all that was due has been tried, or waits for a hanging request or for the next process."""
+    def is_settled(self, due_by: float) -> bool:
+        """Whether all that is due by then has been tried, or waits for a hanging request or for the next process."""
         sessions = "datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()"
         if all(process.poll() is not None for process in self.processes) and not self.db.count("pg_stat_activity", sessions):
             return True
-        names = self.db.sql("SELECT sink FROM hookonce_queue WHERE turn_ends_at > now() OR available_at <= to_timestamp(%f)" % began)
+        names = self.db.sql("SELECT sink FROM hookonce_queue WHERE turn_ends_at > now() OR available_at <= to_timestamp(%f)" % due_by)
         busy = [site for site in self.sites if (site.name,) in names and site.hangs_until < self.clock.now()]
         if any(site.fault != "hanging" or not site.is_down for site in busy) or self.db.count("pg_stat_activity", sessions + " AND state <> 'idle'"):
             return False
@@ -112,9 +112,16 @@ class Outages:
             self.clock.advance(1)
         return not busy
 
+    def is_quiet(self) -> bool:
+        """Whether no attempt is about to start. A repair between a probe and its attempt lets that attempt overtake the others. That is
+        a matter of milliseconds, but the clock's jumps make all retries due together, and the repair would often fall among them."""
+        until = self.clock.now() + 1
+        return self.is_settled(until) and self.clock.now() < until
+
     def step(self, time: int, lengths: list[int]) -> None:
         """Moves to that time, at which the outages of these lengths get an event."""
         if self.time < 0 <= time:
+            hook.wait_for(self.is_quiet, hook.PATIENCE, "a pause between the attempts")
             for site in self.sites:
                 site.repair()
         # In real time, a hanging request is recorded as failed before its turn ends.
