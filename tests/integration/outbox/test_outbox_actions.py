@@ -23,14 +23,12 @@ class Outbox(Dispatch):
                 self.db.sql(f.read())
         self.configure(out=["type = stdout"])
 
-    def cli(self, line, code=0, program=hook.OPERATOR):
-        run = subprocess.run([program, *line.split()], env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        self.assertEqual(run.returncode, code, run.stderr)
-        return run
+    def cli(self, line, code=0):
+        return self.hookonce(*line.split(), code=code)
 
-    def sent(self, program=hook.OPERATOR):
+    def sent(self):
         self.again()
-        return [json.loads(line)["type"] for line in self.cli("dispatch --drain", program=program).stdout.splitlines()]
+        return [json.loads(line)["type"] for line in self.cli("dispatch --drain").stdout.splitlines()]
 
     def listed(self, state):
         return [m["event_type"] for m in json.loads(self.cli("outbox --json --state " + state).stdout)]

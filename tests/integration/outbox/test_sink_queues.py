@@ -16,11 +16,8 @@ def types(receiver):
 
 
 class Queues(Dispatch):
-    def cli(self, line, code=0, program=hook.OPERATOR):
-        run = subprocess.run([program, *line.split()], env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                             timeout=hook.PATIENCE)
-        self.assertEqual(run.returncode, code, run.stderr)
-        return run.stdout
+    def cli(self, line, code=0):
+        return self.hookonce(*line.split(), code=code).stdout
 
     def states(self, sink):
         return [m["state"] for m in json.loads(self.cli("outbox --json --sink " + sink))]
@@ -228,7 +225,7 @@ class EarlierRelease(Queues):
         good, bad = self.receiver(), self.receiver(lambda request: 500 if len(bad.requests) == 2 else 200)
         self.configure(good=self.http(good), bad=self.http(bad))
         put(self.db, "1", *"ABC")
-        self.cli("dispatch --drain --max-attempts 1", program=self.old("v12"))
+        subprocess.run([self.old("v12"), "dispatch", "--drain", "--max-attempts", "1"], env=self.env, check=True, timeout=hook.PATIENCE)
         self.assertEqual(self.db.sql("SELECT delivered_to, first_sent_at IS NOT NULL FROM outbox WHERE last_error = 'HTTP 500'"), [("{good}", "t")])
         self.assertIn("migrate", self.hookonce("outbox", "--sink", "bad", code=None).stderr)
         self.cli("migrate")

@@ -4,7 +4,6 @@ import hashlib
 import hmac
 import json
 import os
-import subprocess
 import time
 
 import hook
@@ -40,7 +39,7 @@ class Endpoint(hook.Case):
         self.post(event, dict(line.split(": ", 1) for line in lines))
 
     def cli(self, *args, fails=False, stdin="", env=None):
-        run = subprocess.run([hook.OPERATOR, *args], env=env or self.env, input=stdin, capture_output=True, text=True)
+        run = self.hookonce(*args, code=None, input=stdin, **(env or {}))
         self.assertEqual(run.returncode != 0, fails, run)
         return run.stderr if fails else run.stdout
 
