@@ -6,8 +6,9 @@
  *   query          the query string as it was sent; partial_query if parameters were removed
  *   credentials    the values of the headers that are kept only because "context" lists them
  *   masked         {"headers": {NAME: MASK_TEXT}, "query": {...}}: what to show in place of listed
- *                  credentials. With it, credentials and the query string must not be shown
+ *                  credentials, also within the query string. credentials is never shown
  *   withheld       {"header:NAME" or "query:NAME" or "envelope": the reason why it is not stored}
+ *   listable       a more precise reason for those withheld as "secret" that "context" can keep
  *   signed_in      {the name of a signature header: its layout (scheme_sign.h), or true}
  *   time           the signature's timestamp, as a sample of its format
  *   upper, spaced  the signature has capital hex digits, or a space after its separators

@@ -42,7 +42,7 @@ enum {
 enum verdict { KEEP, RENEW, OFF, SENSITIVE, CREDENTIAL, PROXY, REPLACED, SECRET, LIMIT };
 
 static const struct {
-    const char *word; /* stored in "withheld" */
+    const char *word; /* stored in "withheld", or for CREDENTIAL in "listable" */
     const char *why;
     bool can_be_listed; /* naming it in the key "context" keeps it */
 } reasons[] = {
@@ -89,7 +89,7 @@ struct recorder {
     int kept, withheld_count;
     struct buf names; /* the content of that member */
     struct jsonbuild record, headers;
-    struct side_object withheld, credentials, masked_headers, masked_query;
+    struct side_object withheld, listable, credentials, masked_headers, masked_query;
 };
 
 static bool has_secret(const struct recorder *r, const char *text, size_t len)
@@ -105,7 +105,9 @@ static void withhold(struct recorder *r, const char *kind, const char *name, enu
         return;
     snprintf(place, sizeof(place), "%s%.*s", kind, NAME_MAX_BYTES,
              has_secret(r, name, strlen(name)) ? MASK_TEXT : name);
-    side_add(&r->withheld, place, reasons[why].word);
+    side_add(&r->withheld, place, reasons[why == CREDENTIAL ? SECRET : why].word);
+    if (why == CREDENTIAL)
+        side_add(&r->listable, place, reasons[why].word);
 }
 
 /* Classifies a name that holds one of the provider's signatures; returns false for any other name.
@@ -642,6 +644,7 @@ bool original_record(const struct original_source *source, struct buf *out)
     whole = source->policy->scheme->each == NULL || record_envelope(&r, &source->whole->payload);
     record_masked(&r);
     side_finish(&r.withheld, r.record, "withheld");
+    side_finish(&r.listable, r.record, "listable");
     if (buf_failed(&r.names))
         buf_starve(out);
     buf_release(&r.names);
@@ -699,6 +702,7 @@ void original_each_withheld(const char *context,
 {
     struct json_object *root = context == NULL ? NULL : json_tokener_parse(context);
     struct json_object *withheld = field_walk(root, "original.withheld");
+    struct json_object *listable = field_walk(root, "original.listable");
     struct json_object_iterator at = json_object_iter_init_default(), end = at;
     char advice[2 * SCHEME_PLACE_MAX];
 
@@ -707,11 +711,13 @@ void original_each_withheld(const char *context,
         end = json_object_iter_end(withheld);
     }
     for (; !json_object_iter_equal(&at, &end); json_object_iter_next(&at)) {
-        const char *word = json_object_get_string(json_object_iter_peek_value(&at));
+        const char *place = json_object_iter_peek_name(&at);
+        struct json_object *precise = json_object_object_get(listable, place);
+        const char *word =
+            json_object_get_string(precise != NULL ? precise : json_object_iter_peek_value(&at));
 
-        write_advice(json_object_iter_peek_name(&at), word == NULL ? "" : word, advice,
-                     sizeof(advice));
-        visit(to, json_object_iter_peek_name(&at), advice);
+        write_advice(place, word == NULL ? "" : word, advice, sizeof(advice));
+        visit(to, place, advice);
     }
     json_object_put(root);
 }

@@ -1,5 +1,7 @@
 """Guarantee 11: a forward keeps the credentials that context lists, and nothing shows them."""
 import json
+import pathlib
+import re
 
 import hook
 from dashboard_case import Program
@@ -22,6 +24,9 @@ class Listed(Program):
 
     def notices(self):
         return [f["error"] for f in json.loads(self.hookonce("causes", "--json").stdout) if f["code"] == "parameter_withheld"]
+
+    def shown_request(self, event_id):
+        return json.loads(self.hookonce("show", event_id, "--json").stdout)[0]["request"]
 
     def test_forwarded_unchanged(self):
         self.forward_with(CONTEXT)
@@ -48,9 +53,28 @@ class Listed(Program):
             shown += run.stdout, run.stderr
         shown += self.do(deed="payload", id="evt_1").texts + self.page("rejected").texts
         self.assertEqual([text for text in shown if "hidd" in text], [])
-        request = json.loads(self.hookonce("show", "evt_1", "--json").stdout)[0]["request"]
+        request = self.shown_request("evt_1")
+        self.assertEqual(request["original"]["query"], re.sub("hidd[^&]*", "********", QUERY))
         self.assertEqual(request["query"], {"route": "pay/notify", "flag": "", **dict.fromkeys(("token", "Secure_Key", "key", "sig"), "********")})
         self.assertEqual(request["headers"], {name.lower(): "********" for name in HEADERS})
+
+    def test_masked_without_a_forward_and_in_older_receipts(self):
+        markers = pathlib.Path(hook.ROOT, "src/provider/event/sensitive.c").read_text()
+        names = re.findall(r'{"(.*)", \w+, SENSITIVE_MAYBE}', markers) + ["Order_Key"]
+        query = "shop=1&keyword=2&" + "&".join(name + "=hidden" for name in names) + "&%6Bey=hidden"
+        headers = {"X-Shop-Key": "hidden", "X-Caller": "Bearer hidden", "X-Event-Key": "order.paid"}
+        context = "context = " + " ".join(["query:" + name for name in names] + ["header:" + name for name in headers])
+        self.write_conf(hook.ENDPOINT, context)
+        self.assertAnswer(self.cgi(event("evt_1"), headers=headers, QUERY_STRING=query), 200)
+        self.forward_with(context)
+        self.assertAnswer(self.cgi(event("evt_2"), headers=headers, QUERY_STRING=query), 200)
+        self.db.sql("UPDATE webhook_inbox SET request = request #- '{original,masked}'")
+        for event_id in "evt_1", "evt_2":
+            request = self.shown_request(event_id)
+            self.assertNotIn("hidd", json.dumps(request) + self.hookonce("show", event_id).stdout)
+            self.assertEqual(request["query"], {"shop": "1", "keyword": "2", **dict.fromkeys(names, "********")})
+            self.assertEqual(request["headers"]["x-event-key"], "order.paid")
+        self.assertEqual(request["original"]["query"], query.replace("hidden", "********"))
 
     def test_a_handler_gets_no_credential_of_the_forward(self):
         self.forward_with("context = query:* query:key header:OpenPayu-Signature")
@@ -60,7 +84,8 @@ class Listed(Program):
         self.assertAnswer(self.cgi(event("evt_1"), headers=HEADERS, QUERY_STRING=QUERY), 200)
         self.drain_queue()
         self.assertEqual(self.db.one("SELECT receipt #>> '{query,key}' FROM seen"), "hidden4")
-        self.assertNotIn("hidd", self.db.one("SELECT receipt #- '{query,key}' FROM seen"))
+        self.assertEqual(self.db.one("SELECT receipt #>> '{original,query}' FROM seen"), re.sub("hidd(?!en4)[^&]*", "********", QUERY))
+        self.assertNotRegex(self.db.one("SELECT receipt::text FROM seen"), "hidd(?!en4)")
 
     def test_never_stored(self):
         headers = {"Authorization": "Basic hidden1", "X-Authorization": "Basic hidden1", "Proxy-Authorization": "hidden2", "Cookie": "a=hidden3",
@@ -77,6 +102,7 @@ class Listed(Program):
         self.assertAnswer(self.cgi(event("evt_1"), QUERY_STRING="shop=1&token=hidden1", headers={"Cookie": "a=1"}), 200)
         self.drain_queue()
         self.assertEqual(self.notices(), ['forwards lack the query parameter "token", which their requests had: it has the name of a credential'])
+        self.assertEqual(self.shown_request("evt_1")["original"]["withheld"], {"query:token": "secret", "header:cookie": "secret"})
         self.hookonce("status", "--check")
         for key, query, count in ("context = query:token", "", 0), ("context = query:*", "", 0), ("", "?token=1", 0), ("context = query:key", "?a=1", 1):
             self.forward_with(key, query=query)
