@@ -158,6 +158,11 @@ class Gateways(hook.Case):
             self.assertIn(error, self.hookonce("config", code=None).stderr)
         self.assertIn("Not signed: The query, and all fields but merchant_id", self.hookonce("providers", "skrill").stdout)
 
+    def test_the_preset_names_what_gives_a_buyer_a_signed_result(self):
+        """setup prints the same text."""
+        for name in "ecpay", "liqpay", "midtrans", "payfast", "redsys", "skrill":
+            self.assertRegex(" ".join(self.hookonce("providers", name).stdout.split()), "Setup: .*signed result.* Expects:")
+
     def test_commands_say_what_they_cannot_sign(self):
         self.write_conf(gateways.section("skrill"))
         shop = receiver.Receiver()
