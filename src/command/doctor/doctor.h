@@ -77,6 +77,9 @@ void doctor_alerts(struct doctor *d, const struct conf *conf);
 void doctor_sinks(struct doctor *d, const struct conf *conf);
 /* Checks the rule that sends the provider's requests for a forward's URL to hookonce. */
 void doctor_rule(struct doctor *d, const struct conf_sink *forward, const char *url);
+/* Says how to check the rule of each payment gateway's forward. Sends nothing: a route is called
+ * only if the operator names it. */
+void doctor_unchecked_rules(struct doctor *d, const struct conf *conf);
 /* Checks the URL that the provider uses: a route's with doctor_rule, and an endpoint's with a
  * signed test event. */
 void doctor_url(struct doctor *d, const struct conf *conf, const char *url);

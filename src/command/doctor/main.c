@@ -69,6 +69,8 @@ static enum status run_checks(struct command *c)
         doctor_sinks(&d, conf);
     if (conf != NULL && c->count > 0)
         doctor_url(&d, conf, c->args[0]);
+    else if (conf != NULL)
+        doctor_unchecked_rules(&d, conf);
     doctor_end(&d);
     health_release(&d.health);
     conf_free(d.plain_conf);

@@ -99,3 +99,15 @@ void doctor_rule(struct doctor *d, const struct conf_sink *forward, const char *
                       "active: the provider reaches endpoint %s; forwards and browsers bypass it",
                       e->name);
 }
+
+void doctor_unchecked_rules(struct doctor *d, const struct conf *conf)
+{
+    for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
+        if (s->type == SINK_HTTP && s->forwarded != NULL && s->forwarded->wrong == NULL &&
+            s->forwarded->policy.scheme->gateway != NULL)
+            doctor_report(d, DOCTOR_NOTE, "rule",
+                          "not checked for forward %s: if the gateway calls the shop's own URL, "
+                          "give doctor that URL; see " REACH_GUIDE,
+                          s->name);
+    }
+}
