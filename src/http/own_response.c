@@ -17,10 +17,16 @@ enum status own_response_error(const struct web_response *response)
     return ST_OK;
 }
 
+const char *own_response_outcome(const struct web_response *response)
+{
+    return response->outcome[0] != '\0' ? response->outcome
+                                        : strstr(response->cache_control, OWN_RESPONSE_MARK);
+}
+
 bool own_response_accepts(const struct web_response *response)
 {
     static const char body[] = "{\"outcome\":\"";
 
-    return response->outcome[0] != '\0' ||
+    return own_response_outcome(response) != NULL ||
            (response->body.len > 0 && strncmp(response->body.data, body, strlen(body)) == 0);
 }

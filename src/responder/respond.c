@@ -15,6 +15,7 @@
 #include "common/log.h"
 #include "conf/conf.h"
 #include "healthz.h"
+#include "http/own_response.h"
 #include "inbox/batch.h"
 #include "inbox/request.h"
 #include "inbox/store.h"
@@ -130,6 +131,17 @@ static void fill_reply(const struct request *r)
         reply->status = challenge_response(&endpoint->policy, r->http, r->event.doc, reply);
 }
 
+/* Lets a dispatcher recognize this response, in case the request was one of its own forwards. */
+static void mark_reply(const struct request *r)
+{
+    if (r->reply->status != ST_OK || r->reply->header != NULL || r->endpoint == NULL ||
+        r->endpoint->forwards.count == 0)
+        return;
+    r->reply->header = r->result.outcome == OUTCOME_DUPLICATE
+                           ? "Cache-Control: " OWN_RESPONSE_MARK_DUPLICATE "\r\n"
+                           : "Cache-Control: " OWN_RESPONSE_MARK "\r\n";
+}
+
 /* Every request ends here, stored or not: completes its reply, logs and counts it, and frees r. */
 static void end_request(struct responder *responder, struct request *r)
 {
@@ -139,6 +151,7 @@ static void end_request(struct responder *responder, struct request *r)
     report_to_test_sender(r);
     if (r->reply->status == ST_OK && r->challenge == NULL)
         r->reply->status = reply_fill(&r->event, r->reply);
+    mark_reply(r);
     report_log_response(r);
     if (site != NULL && !intake_is_url_check(r))
         report_count_response(r, site->conf, &site->counts);

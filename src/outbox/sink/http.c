@@ -199,7 +199,7 @@ static void read_failure(struct sink_attempt *a, struct web_response *response)
 
 static bool has_returned(const struct web_response *response)
 {
-    return response->outcome[0] != '\0' || own_response_error(response) == ST_RETURNED;
+    return own_response_outcome(response) != NULL || own_response_error(response) == ST_RETURNED;
 }
 
 /* If the responder has stored the forward as a new event, that event's forward would return too,
@@ -207,9 +207,9 @@ static bool has_returned(const struct web_response *response)
 static void read_return(struct sink_attempt *a, const struct web_response *response)
 {
     const struct conf_endpoint *e = a->sink->forwarded;
+    const char *outcome = own_response_outcome(response);
 
-    a->result.gone = response->outcome[0] != '\0' &&
-                     strstr(response->outcome, outcome_word(OUTCOME_DUPLICATE)) == NULL &&
+    a->result.gone = outcome != NULL && strstr(outcome, outcome_word(OUTCOME_DUPLICATE)) == NULL &&
                      e != NULL && id_per_request(e->policy.scheme, NULL);
     snprintf(
         a->result.error, SINK_ERROR_MAX,

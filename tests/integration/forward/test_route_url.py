@@ -27,10 +27,11 @@ class RouteUrl(hook.Case):
             self.at_shop.append(request)
             return self.shop_response
         answer = hook.cgi(self.env, hook.variables(request.body, path=self.target, headers=headers, CONTENT_TYPE=headers["content-type"]), request.body)
-        return answer.status, {"Hookonce-Outcome": answer.word} if answer.status == 200 and not self.hides_outcome else {}, answer.body
+        outcome = {"Hookonce-Outcome": answer.word} if answer.status == 200 and not self.hides_outcome else {}
+        return answer.status, {**outcome, "Cache-Control": answer.headers["cache-control"]}, answer.body
 
-    def rule_lines(self):
-        rows = json.loads(self.hookonce("doctor", "--json", self.url, code=None).stdout)
+    def rule_lines(self, with_url=True):
+        rows = json.loads(self.hookonce("doctor", "--json", *[self.url] * with_url, code=None).stdout)
         return "\n".join("%(result)s: %(says)s" % row for row in rows if row["check"] == "rule")
 
     def receive_without_id(self):
@@ -58,6 +59,12 @@ class RouteUrl(hook.Case):
         self.cgi(hook.paid("evt_1"))
         self.check_return(1)
 
+    def test_a_duplicate_without_any_header_is_not_delivered(self):
+        self.removed, self.hides_outcome = OWN_HEADERS, True
+        self.write_conf(hook.ENDPOINT, self.forward, "reply = OK", "success_text = OK")
+        self.cgi(hook.paid("evt_1"))
+        self.check_return(1)
+
     @hook.long
     def test_a_rule_that_takes_forwards(self):
         self.skipped = set()
@@ -67,7 +74,7 @@ class RouteUrl(hook.Case):
 
     @hook.long
     def test_a_loop_without_any_header_stops(self):
-        self.removed = OWN_HEADERS
+        self.removed, self.hides_outcome = OWN_HEADERS, True
         self.receive_without_id()
         self.check_return(2)
         self.assertIn("sink_gone", self.hookonce("causes", code=None).stdout)
@@ -80,6 +87,13 @@ class RouteUrl(hook.Case):
         self.write_conf("[endpoint billing]\npath = /in/{secret}\nprovider = hmac\ntype = is:paid\nid = digest\nsecret = " + TOKEN, self.forward)
         self.assertIn("failed: the rule supplies the token", self.rule_lines())
         self.assertEqual(self.db.counts("webhook_inbox", "webhook_answers"), [0, 0])
+
+    def test_doctor_without_a_url_calls_no_route(self):
+        self.target = None
+        self.assertEqual(self.rule_lines(with_url=False), "")
+        self.write_conf(hook.ENDPOINT.replace("= stripe", "= robokassa"), self.forward)
+        self.assertRegex(self.rule_lines(with_url=False), r"\Anote: not checked for forward billing.*\Z")
+        self.assertEqual(self.at_shop, [])
 
     def test_no_signed_test_event_reaches_an_application(self):
         self.target = None
