@@ -210,9 +210,17 @@ class Batches(hook.Case):
             hook.wait_for(lambda: self.db.count("pg_locks", "NOT granted"))
             if not select.select([self.r.listener], [], [], 0)[0]:
                 return waiting
-            self.r.stop(signal.SIGKILL)
-            hook.wait_for(lambda: self.db.count("pg_locks", "NOT granted") == 0)
-            self.r = self.start()
+            self.start_afresh()
+
+    def start_afresh(self):
+        """Replaces a blocked process. The counts of its responses die with it, so its events are deleted too."""
+        os.kill(self.r.pid, signal.SIGSTOP)
+        for assistant in self.r.children():
+            os.kill(int(assistant), signal.SIGKILL)
+        self.r.stop(signal.SIGKILL)
+        hook.wait_for(lambda: self.db.count("pg_stat_activity", "datname = current_database() AND application_name ~ '^hookonce'") == 0)
+        self.db.sql("DELETE FROM webhook_inbox; DELETE FROM noted; DELETE FROM webhook_answers")
+        self.r = self.start()
 
     def blocked(self, count, endpoint="sync"):
         return [request(noted("blocked%d" % next(self.serial)), endpoint) for _ in range(count)]
