@@ -94,13 +94,11 @@ SELECT set_config('client_min_messages', 'warning', true),
 
 -- name: db_output_settings
 -- Precedes db_query, so that values are printed alike for every role. Handlers do not get these
--- settings, because they may rely on the role's own. jit is off, because compiling a query takes
--- longer than it saves.
+-- settings, because they may rely on the role's own.
 SELECT set_config('TimeZone', 'UTC', true),
        set_config('DateStyle', 'ISO', true),
        set_config('IntervalStyle', 'postgres', true),
        set_config('bytea_output', 'hex', true),
        set_config('extra_float_digits', '1', true),
        set_config('quote_all_identifiers', 'off', true),
-       set_config('array_nulls', 'on', true),
-       set_config('jit', 'off', true)
+       set_config('array_nulls', 'on', true)
