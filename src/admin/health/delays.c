@@ -6,7 +6,10 @@
 #include "admin/sql.h"
 #include "conf/tenant.h"
 
-enum { RECENT_SECONDS = 120 }; /* cron runs once a minute at best */
+enum {
+    RECENT_SECONDS = 120,  /* cron runs once a minute at best */
+    MESSAGES_AHEAD = 1000, /* more than a slow route takes in a run of cron */
+};
 
 enum cause {
     CAUSE_UNKNOWN,
@@ -14,6 +17,7 @@ enum cause {
     CAUSE_CRON_LATE,
     CAUSE_THROTTLED,
     CAUSE_FAILURES, /* the sink accepts nothing, and its time goes to attempts that fail */
+    CAUSE_RESUMED,  /* the messages have waited while nothing was being sent */
     CAUSE_BUSY      /* only concurrency = 1 slows the sink down */
 };
 
@@ -97,22 +101,25 @@ static enum cause cause_in_host(const struct health *h)
     return h->now - h->cron.ran_at > RECENT_SECONDS ? CAUSE_CRON_LATE : CAUSE_UNKNOWN;
 }
 
-/* activity: the row of delays_activity. One failed message that waits for its retry delays no
- * other. */
+/* activity: the row of delays_activity. Failed messages that wait for their retries delay no
+ * other. A check often runs during or just after a run of cron, so only a sink that has been called
+ * for some minutes counts as busy. */
 static enum cause cause_in_sink(const struct health *h, int i, const struct db_rows *activity)
 {
-    enum { SENDS, RETRIES, PROGRESSES };
+    enum { SENDS, RETRIES, PROGRESSES, FAILS, HAS_LASTED };
     const bool progresses = db_true(activity, 0, PROGRESSES);
+    const bool has_lasted = db_true(activity, 0, HAS_LASTED);
     const struct conf_sink *sink = &h->conf->sinks[i];
     const struct sink_backlog *backlog = &h->sinks[i];
 
     if (sink_holds_find(&h->holds, sink->name).state == SINK_THROTTLED)
         return CAUSE_THROTTLED;
-    if (!progresses && (db_true(activity, 0, RETRIES) || backlog->retrying > 1))
+    if (!progresses && (db_true(activity, 0, RETRIES) ||
+                        (backlog->retrying > 1 && (db_true(activity, 0, FAILS) || has_lasted))))
         return CAUSE_FAILURES;
     if ((progresses || db_true(activity, 0, SENDS)) && conf_sink_takes_turns(sink) &&
         sink->rate.count == 0 && severity_of_age(h, backlog->pending_seconds) != SEVERITY_OK)
-        return CAUSE_BUSY;
+        return has_lasted ? CAUSE_BUSY : CAUSE_RESUMED;
     return CAUSE_UNKNOWN;
 }
 
@@ -148,6 +155,13 @@ static void report(struct health *h, struct finding *late, enum cause cause, con
                      "%s are unsent: they wait behind others that are failing at %s", what,
                      receiver);
         break;
+    case CAUSE_RESUMED:
+        late->advice = health_has_cron(h) ? "wait; if this recurs, cron is late: have it run more "
+                                            "often, and give its worker the option --extend"
+                                          : "wait while the backlog is sent";
+        findings_add(&h->findings, late, "%s are unsent: sending to %s has only just resumed", what,
+                     receiver);
+        break;
     case CAUSE_BUSY:
         late->remedy = REMEDY_CONFIG;
         late->advice =
@@ -175,7 +189,8 @@ static enum status report_with_cause(struct health *h, struct db *db, struct fin
     status = sql_query(db,
                        SQL(delays_activity, .sink = TEXT(h->sinks[i].name),
                            .first_pending = INT(h->sinks[i].first_pending),
-                           .seconds = INT(RECENT_SECONDS)),
+                           .seconds = INT(RECENT_SECONDS), .most = INT(MESSAGES_AHEAD),
+                           .timeout_ms = INT(h->conf->sinks[i].timeout_ms)),
                        &activity);
     if (status == ST_OK)
         report(h, late, cause_in_sink(h, i, activity),

@@ -1,8 +1,23 @@
 -- name: delays_activity
--- What $sink is doing: whether an attempt is running, whether one is a retry, and whether it has accepted any of the
--- messages just ahead of its first pending one in the last $seconds. A killed attempt runs until its turn ends.
-SELECT count(*) > 0, count(last_error) > 0,
-       EXISTS (SELECT FROM (SELECT delivered_to, published_at FROM outbox WHERE id < $first_pending ORDER BY id DESC LIMIT 100) AS ahead
-                WHERE $sink = ANY (delivered_to) AND published_at > now() - make_interval(secs => $seconds))
-  FROM hookonce_queue
- WHERE (sink, state) = ($sink, 'sending') AND least(available_at, turn_ends_at) > now()
+-- What $sink is doing, judged by its queue and the $most messages just ahead of its first pending one:
+--   sends, retries  an attempt is running; a retry is. A killed attempt runs until its turn ends
+--   progresses      it has accepted a message in the last $seconds
+--   fails           a retry is due within that time of now, as it is after a recent failure
+--   has_lasted      it was also being called just before that time, or the messages cannot tell
+-- The monitor's role runs this, and may not read hookonce_attempts.
+WITH running AS (
+  SELECT last_error, first_sent_at FROM hookonce_queue
+   WHERE (sink, state) = ($sink, 'sending') AND least(available_at, turn_ends_at) > now()
+), ahead AS (
+  -- published_at is null while another sink lacks the message.
+  SELECT $sink = ANY (delivered_to) AS accepted, published_at FROM outbox WHERE id < $first_pending ORDER BY id DESC LIMIT $most
+)
+SELECT EXISTS (TABLE running) AS sends, EXISTS (SELECT FROM running WHERE last_error IS NOT NULL) AS retries,
+       EXISTS (SELECT FROM ahead WHERE accepted AND published_at > recent) AS progresses,
+       EXISTS (SELECT FROM hookonce_queue
+                WHERE (sink, state) = ($sink, 'retrying') AND available_at BETWEEN recent AND now() + period) AS fails,
+       EXISTS (SELECT FROM running WHERE last_error IS NULL AND first_sent_at <= recent)
+       OR EXISTS (SELECT FROM ahead WHERE accepted AND (published_at BETWEEN earlier AND recent) IS NOT FALSE)
+       OR (SELECT count(*) = $most AND (min(published_at) FILTER (WHERE accepted) > recent) IS TRUE FROM ahead) AS has_lasted
+  FROM make_interval(secs => $seconds) AS period, LATERAL (
+         SELECT now() - period, now() - period - greatest(period, $timeout_ms * interval '1 millisecond')) AS times (recent, earlier)

@@ -1,12 +1,15 @@
 """Guarantee 9: the check names the real cause of a delay, and the commands that cause one say so first."""
 import json
+import os
+import subprocess
+import tempfile
 import threading
 
 import hook
 import simulated_time
 from dispatch_case import SECRET, put
 from forward_case import STRIPE, Forward, event
-from simulated_time import HOUR
+from simulated_time import HOUR, MINUTE
 
 
 class Delays(Forward):
@@ -18,11 +21,13 @@ class Delays(Forward):
         for name in names:
             self.deliver(event(name))
 
-    def overdue_during_first_attempt(self):
+    def overdue_during_first_attempt(self, after=0):
+        """after: the seconds for which that attempt has been running."""
         seen, first = [], threading.Lock()
 
         def look(_):
             if first.acquire(blocking=False):
+                self.db.sql("UPDATE hookonce_queue SET first_sent_at = first_sent_at - interval '%d s'" % after)
                 seen.extend(self.overdue())
             return 200
         self.app.answer = look
@@ -51,21 +56,47 @@ class Delays(Forward):
             self.forward(*keys)
             self.queue(*("%d_%d" % (n, i) for i in range(3)))
             simulated_time.age(self.db, HOUR)
-            texts = str(self.overdue_during_first_attempt())
+            texts = str(self.overdue_during_first_attempt(after=3 * MINUTE))
             self.assertEqual(("the route cannot keep up" in texts, "raise concurrency" in texts), (busy, busy), texts)
 
     @hook.long
-    def test_route_is_busy_between_two_attempts(self):
+    def test_route_is_busy_only_if_the_runs_follow_each_other(self):
         def pause(_):
             self.db.sql("INSERT INTO hookonce_pauses (endpoint, paused_by) VALUES ('billing', 'anna')")
             return 200
         self.forward("concurrency = 1")
-        self.queue("1", "2", "3")
-        simulated_time.age(self.db, HOUR)
+        self.queue("1", "2", "3", "4")
         self.app.answer = pause
-        self.dispatch()
-        self.db.sql("DELETE FROM hookonce_pauses")
-        self.assertIn("cannot keep up", str(self.overdue()))
+        for since_last_run, busy in (HOUR, False), (15 * MINUTE, False), (3 * MINUTE, True):
+            simulated_time.age(self.db, since_last_run)
+            self.dispatch()
+            self.db.sql("DELETE FROM hookonce_pauses")
+            (_, text), = self.overdue()
+            self.assertEqual(("cannot keep up" in text, "concurrency" in text, "cron is late" in text), (busy, busy, not busy), text)
+
+    @hook.long
+    def test_monitor_role_sees_the_cause(self):
+        self.forward("concurrency = 1")
+        self.queue("1", "2")
+        simulated_time.age(self.db, HOUR)
+        env, role = self.role()
+        subprocess.run(["psql", "-qX", "-v", "monitor=" + role, "-d", self.db.url, "-f", os.path.join(hook.ROOT, "db/roles.sql")], check=True)
+        said = []
+        with open(self.conf) as conf, tempfile.NamedTemporaryFile("w") as copy:
+            copy.write("database = %s\n%s" % (env["DATABASE_URL"], conf.read().partition("\n")[2]))
+            copy.flush()
+            self.app.answer = lambda _: said.append(self.hookonce("status", "--check", "--config", copy.name, code=None).stdout) or 200
+            self.dispatch()
+        self.assertIn("has only just resumed", said[0])
+
+    @hook.long
+    def test_neither_route_nor_old_failures_are_blamed_when_sending_resumes(self):
+        self.forward("concurrency = 1")
+        self.fail_once("bad1", "bad2")
+        self.queue("1", "2")
+        simulated_time.age(self.db, HOUR)
+        (_, text), = self.overdue_during_first_attempt()
+        self.assertIn("has only just resumed", text)
 
     @hook.long
     def test_failing_event_hides_no_backlog(self):
@@ -94,6 +125,7 @@ class Delays(Forward):
         self.fail_once("bad1", "bad2")
         self.queue("1", "2")
         simulated_time.age(self.db, HOUR)
+        self.db.sql("UPDATE hookonce_queue SET available_at = now() + interval '1 min' WHERE state = 'retrying'")
         (_, text), = self.overdue_during_first_attempt()
         self.assertIn("behind others that are failing", text)
         self.assertNotIn("concurrency", text)
