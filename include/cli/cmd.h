@@ -179,7 +179,7 @@ const char *cmd_program(void) MUST_CHECK;
 /* Reads the configuration, from --config or where conf_find says, with the secrets of need.
  * Mistakes are reported on stderr; a mistake in one endpoint or sink leaves the rest usable. */
 enum status cmd_conf(const char *path, enum conf_need need, struct conf **out) MUST_CHECK;
-/* The same, but says nothing if the file is usable: the caller reports its errors as findings. */
+/* The same, but says nothing if the file is usable: the caller reports its errors. */
 enum status cmd_conf_quietly(const char *path, enum conf_need need, struct conf **out) MUST_CHECK;
 /* Opens a session to url, or to the configured database when url is NULL; all work there must end
  * within the given seconds. */

@@ -77,33 +77,43 @@ static void warn_of_channels(const struct conf_alerts *alerts)
     }
 }
 
+static enum status print_settings(struct conf *conf)
+{
+    struct buf out;
+
+    warn_of_credentials(conf);
+    warn_of_tenants(conf);
+    warn_of_channels(&conf->alerts);
+    buf_init(&out, 1 << 20);
+    conf_print(conf, &out);
+    if (!buf_failed(&out) && out.len > 0)
+        fputs(out.data, stdout);
+    fflush(stdout);
+    buf_release(&out);
+    if (conf->mistake != NULL)
+        return cmd_fail(ST_CONF, "%s:%d: %s", conf->source, conf->mistake_line, conf->mistake);
+    return ST_OK;
+}
+
 static enum status print_conf(struct command *c)
 {
-    char wrong[DB_WHY_MAX] = "";
-    struct buf out;
+    char why[DB_WHY_MAX] = "";
+    const char *wrong;
     enum status status;
 
     if (c->count > 0)
         return config_explain(c);
-    status = cmd_conf(c->config, CONF_ALL_SECRETS, &c->conf);
+    status = cmd_conf_quietly(c->config, CONF_ALL_SECRETS, &c->conf);
     if (status != ST_OK)
         return status;
-    if (!db_readable(c->conf->database, wrong))
-        return cmd_fail(ST_CONF, "%s: database: %s", c->conf->source, wrong);
-    buf_init(&out, 1 << 20);
-    if (!conf_can_receive(c->conf))
-        return ST_CONF; /* cmd_conf has said why */
-    warn_of_credentials(c->conf);
-    warn_of_tenants(c->conf);
-    warn_of_channels(&c->conf->alerts);
-    conf_print(c->conf, &out);
-    if (!buf_failed(&out) && out.len > 0)
-        fputs(out.data, stdout);
-    buf_release(&out);
-    if (c->conf->mistake != NULL)
-        return cmd_fail(ST_CONF, "%s:%d: %s", c->conf->source, c->conf->mistake_line,
-                        c->conf->mistake);
-    return conf_error_at(c->conf, 0) != NULL ? ST_CONF : ST_OK;
+    if (!db_readable(c->conf->database, why))
+        status = cmd_fail(ST_CONF, "%s: database: %s", c->conf->source, why);
+    else if (conf_can_receive(c->conf))
+        status = print_settings(c->conf);
+    /* The errors come last, because the settings fill more than a screen. */
+    for (int n = 0; (wrong = conf_error_at(c->conf, n)) != NULL; n++)
+        status = cmd_fail(ST_CONF, "%s", wrong);
+    return status;
 }
 
 const struct cmd cmd_config = {

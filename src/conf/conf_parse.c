@@ -242,22 +242,26 @@ static char *extract_value(struct conf_reader *r, const struct conf_key *key, ch
     return trim_blanks(text);
 }
 
-/* Returns where a key belongs that is in the wrong kind of section, or NULL. */
-static const char *proper_place(enum conf_section section, const char *name)
+/* Returns where a key belongs that its own section does not have; NULL if no section has it. */
+static const char *proper_place(const char *name)
 {
-    if (section != CONF_GLOBAL && conf_key_find(CONF_GLOBAL, name) >= 0)
+    if (conf_key_find(CONF_GLOBAL, name) >= 0)
         return "at the top of the file, above the first section";
-    if (section == CONF_GLOBAL && conf_key_find(CONF_ENDPOINT, name) >= 0)
+    if (conf_key_find(CONF_ENDPOINT, name) >= 0)
         return "in a section [endpoint NAME]";
-    if (section == CONF_ENDPOINT && conf_key_find(CONF_SINK, name) >= 0)
-        return conf_key_place(conf_key_at((size_t)conf_key_find(CONF_SINK, name)));
+    for (enum conf_section other = CONF_SINK; other <= CONF_ALERTS; other++) {
+        const int n = conf_key_find(other, name);
+
+        if (n >= 0)
+            return conf_key_place(conf_key_at((size_t)n));
+    }
     return NULL;
 }
 
 /* A global key in a section is a known key, so it stops only the job that needs it. */
 static void reject_unknown_key(struct conf_reader *r, const char *name, int line)
 {
-    const char *place = proper_place(r->where, name);
+    const char *place = proper_place(name);
     const int global = conf_key_find(CONF_GLOBAL, name);
     char known[1024];
 

@@ -1,6 +1,7 @@
 """An error in the configuration stops only what depends on it. Each key of the table gets an invalid value, under plain CGI."""
 import json
 import re
+import subprocess
 
 import hook
 from receiver import Route
@@ -100,3 +101,14 @@ class Errors(hook.Case):
         self.site(TOP, "keep_payloads = 6m\nconfine = onn")
         self.assertLessEqual({"database = " + self.db.url, "keep_payloads = forever", "confine = on"},
                              set(self.hookonce("config", code=3).stdout.splitlines()))
+
+    def test_config_ends_with_the_place_of_a_misplaced_key(self):
+        """The settings fill more than a screen, and would hide an error above them."""
+        for place, line, proper in ((ENDPOINT, "keep_payloads = 90d", "above the first section"), (ALERTS, "drain = 2s", "above the first section"),
+                                    (TOP, "concurrency = 1", "[forward NAME]"), (FORWARD, "livemode = true", "[endpoint NAME]"),
+                                    (ENDPOINT, "email = ops@example.com", "[alerts]")):
+            with self.subTest(line):
+                self.site(place, line)
+                run = subprocess.run([hook.OPERATOR, "config"], env=self.env, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                self.assertEqual(run.returncode, 3)
+                self.assertRegex(run.stdout, r'misplaced key "%s": it belongs .*%s\n\Z' % (line.split()[0], re.escape(proper)))

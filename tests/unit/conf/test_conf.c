@@ -863,7 +863,8 @@ Test(conf, sinks)
         {"a window too short", SINK "type = stdout\nidempotency_window = 1s\n", 8, "window", "1m"},
         {"twice", SINK "type = stdout\n[sink s]\n", 8, "duplicate section [sink s]",
          "names must be unique"},
-        {"an endpoint's key", SINK "path = /a\n", 7, "unknown key", "idempotency_window"},
+        {"an endpoint's key", SINK "path = /a\n", 7, "misplaced key", "[endpoint NAME]"},
+        {"an unknown key", SINK "colour = red\n", 7, "unknown key", "idempotency_window"},
     };
     struct conf *conf = load(SINK "type = http\nurl = https://x.example/hook\n"
                                   "secret = whsec_c2VjcmV0\nevent_type = Invoice*\n"
