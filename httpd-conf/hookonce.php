@@ -28,7 +28,7 @@ function needs_https(): bool
         if (preg_match('/on|https/i', $_SERVER[$name] ?? ''))
             return false;
     $rules = @file_get_contents(dirname(__DIR__) . '/.htaccess') . "\n" . @file_get_contents(__DIR__ . '/.htaccess');
-    return preg_match('/^\h*(RewriteRule|Redirect).*[\h"]https:/mi', $rules)
+    return preg_match('/^\h*(RewriteRule|Redirect).*[\h"]https\\\\?:/mi', $rules)
         && preg_match('/^\h*(RewriteCond|<If).*(HTTPS|SSL|PORT|SCHEME|Proto|Visitor)\}/mi', $rules);
 }
 

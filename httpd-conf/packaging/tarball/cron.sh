@@ -97,9 +97,9 @@ inherited() {
     done
 }
 
-# hookonce.php has the same test.
+# hookonce.php has the same test. cPanel writes the target as https\:\/\/.
 redirects_to_https() { # DIRECTORY
-    inherited "$1" | grep -Eqi '(RewriteRule|Redirect).*[[:space:]"]https:' &&
+    inherited "$1" | grep -Eqi '(RewriteRule|Redirect).*[[:space:]"]https\\?:' &&
         inherited "$1" | grep -Eqi '(RewriteCond|<If).*(HTTPS|SSL|PORT|SCHEME|Proto|Visitor)\}'
 }
 

@@ -38,6 +38,7 @@ WORDPRESS = "RewriteEngine On\nRewriteCond %{REQUEST_FILENAME} !-f\nRewriteRule 
 NO_FINAL_SLASH = "RewriteEngine On\nRewriteCond %{REQUEST_FILENAME} !-d\nRewriteRule ^(.+)/$ /$1 [R=301,L]\n"
 INTO_PUBLIC = "RewriteEngine On\nRewriteCond %{REQUEST_URI} !^/public/\nRewriteRule (.*) /public/$1 [L]\n"
 TO_HTTPS = "RewriteEngine On\nRewriteCond %{HTTP:X-Forwarded-Proto} !https\nRewriteRule ^ https://%{HTTP_HOST}%{REQUEST_URI} [R=301,L]\n"
+CPANEL_TO_HTTPS = 'RewriteEngine on\r\nRewriteCond %{HTTP:X-Forwarded-Proto} !https\r\nRewriteRule ^(.*)$ "https\\:\\/\\/shop\\.test\\/$1" [R=301,L]\r\n'
 
 
 def get(port, path, login=None, **more):
@@ -135,11 +136,11 @@ class Account(unittest.TestCase):
 
     def test_the_site_s_rewrite_rules(self):
         for_php, port = self.serve_php(), self.web.port
-        for rules in NO_FINAL_SLASH, TO_HTTPS + INTO_PUBLIC, INTO_PUBLIC, re.sub("(?m)^", "# ", TO_HTTPS) + "\n" + WORDPRESS:
+        for rules in NO_FINAL_SLASH, TO_HTTPS + INTO_PUBLIC, CPANEL_TO_HTTPS, INTO_PUBLIC, re.sub("(?m)^", "# ", TO_HTTPS) + "\n" + WORDPRESS:
             (self.root / ".htaccess").write_text(rules + for_php)
             self.cron()
-            self.assertEqual((self.root / ".htaccess").read_text(), rules + for_php)
-            proxy = {"X-Forwarded-Proto": "https"} if TO_HTTPS in rules else {}
+            self.assertEqual((self.root / ".htaccess").read_bytes().decode(), rules + for_php)
+            proxy = {"X-Forwarded-Proto": "https"} if rules.startswith((TO_HTTPS, CPANEL_TO_HTTPS)) else {}
             for responder, overview in ("/cgi-bin/hookonce.fcgi", PAGE.removesuffix("setup")), ("/hookonce.php", "/hookonce.php/dashboard/"):
                 with self.subTest(rules + responder):
                     self.assertEqual(hook.deliver(port, hook.paid("evt_1"), path=responder + "/webhooks/stripe").status, 200)
