@@ -239,10 +239,10 @@ $(B)/hookonce.bash: $(B)/hookonce
 RESTORE_OWNER = $(if $(filter $(CURDIR)/%,$(abspath $(B))),chown -fhR --from=0 --reference=. $(B) || true)
 
 # Each file is replaced in one step: web servers start the programs meanwhile. Releases up to 1.4 had their guides directly in guides/.
-# Another release's packages are removed, because the guides name the packages by wildcard.
+# Earlier releases' packages stay, because an application's build may name them.
 install: all sdk $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 	@$(RESTORE_OWNER)
-	@rm -f $(DESTDIR)$(DOCDIR)/guides/*.md $(DESTDIR)$(SDKDIR)/hookonce-*
+	@rm -f $(DESTDIR)$(DOCDIR)/guides/*.md
 	@set -e; for place in $(PLACES); do \
 		mode=$${place%%:*}; to=$(DESTDIR)$${place##*:}; from=$${place#*:}; from=$${from%:*}; \
 		case $$from in $(B)/*) install -D -m $$mode $$from $$to.new ;; \
@@ -253,6 +253,7 @@ install: all sdk $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 uninstall: sdk ## remove the installed files (use the same PREFIX)
 	@$(RESTORE_OWNER)
 	@for place in $(PLACES); do rm -f $(DESTDIR)$${place##*:}; done
+	@rm -f $(DESTDIR)$(SDKDIR)/hookonce-*[0-9].[0-9]*
 	@find $(DESTDIR)$(DOCDIR)/guides -type d -empty -delete 2>/dev/null || true
 	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR) $(FCGIDIR) \
 		$(SDKDIR) $(PREFIX)/share/hookonce; do \

@@ -74,8 +74,10 @@ class Install(unittest.TestCase):
             before = tree(root)
             make("install", "DESTDIR=" + root)
             self.assertGreater(len(tree(root)), len(before) + 50)
-            pathlib.Path(root, "usr/local/share/hookonce/sdk/hookonce-1.2.0.tgz").touch()  # an upgrade removes it
+            earlier = pathlib.Path(root, "usr/local/share/hookonce/sdk/hookonce-1.2.0.tgz")
+            earlier.touch()
             make("install", "DESTDIR=" + root)
+            self.assertTrue(earlier.exists(), "an application's build may name it")
             make("uninstall", "DESTDIR=" + root)
             after = tree(root)
             self.assertEqual(sorted(after), sorted(before))
