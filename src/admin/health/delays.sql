@@ -1,5 +1,5 @@
 -- name: delays_activity
--- What $sink is doing, judged by its queue and the $most messages just ahead of its first pending one:
+-- What $sink is doing, going by its queue and the $most messages just ahead of its first pending one:
 --   sends, retries  an attempt is running; a retry is. A killed attempt runs until its turn ends
 --   progresses      it has accepted a message in the last $seconds
 --   fails           a retry is due within that time of now, as it is after a recent failure
