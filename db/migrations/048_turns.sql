@@ -7,7 +7,7 @@
 CREATE OR REPLACE FUNCTION webhook_call(handler text, event jsonb, receipt jsonb) RETURNS void
 LANGUAGE plpgsql STRICT SET debug_pretty_print = on AS $$
 DECLARE
-    ours   text := current_setting('search_path');
+    ours   text;
     theirs text := nullif(current_setting('hookonce.path', true), '');
     bound  regprocedure := to_regprocedure(handler);
     single boolean := handler LIKE '%(jsonb)'; -- one argument
@@ -28,22 +28,23 @@ BEGIN
         receipt := '{"headers": {}, "query": {}}' || coalesce((
             SELECT request FROM webhook_inbox WHERE provider = receipt ->> 'provider' AND endpoint = receipt ->> 'endpoint'
                                                 AND event_id = receipt ->> 'event_id'), '{}') || receipt;
-    END IF;
-    IF receipt -> 'original' ? 'masked' THEN -- the key "context" keeps these credentials only for forwards
-        receipt := jsonb_set(receipt, '{original}', (receipt -> 'original') - '{masked,credentials}'::text[] || (
-            SELECT coalesce(jsonb_object_agg(key, (
-                   SELECT string_agg(CASE WHEN hidden ? split_part(pair, '=', 1) OR pair ~ '^[^=]*[%+]' -- an escaped name
-                                          THEN regexp_replace(pair, '=.*', '=********') ELSE pair END, '&' ORDER BY n)
-                     FROM unnest(string_to_array(value, '&')) WITH ORDINALITY AS pairs (pair, n))), '{}')
-              FROM jsonb_each_text(receipt -> 'original'),
-                   LATERAL (SELECT (receipt #> '{original,masked,query}') - ARRAY(SELECT jsonb_object_keys(receipt -> 'query'))) AS only_forwarded (hidden)
-             WHERE key IN ('query', 'partial_query') AND hidden <> '{}'));
-    END IF;
-    IF receipt ? 'original' THEN -- a token that is kept for forwards may still be valid, for any body
-        receipt := jsonb_set(receipt, '{original}', regexp_replace((receipt -> 'original')::text,
-                             'e(?:yJ|yA|w[ok0])[[:alnum:]_-]{8,}(?:(?:[.]|%2[Ee])[[:alnum:]_-]+){2}', '********', 'g')::jsonb);
+        IF receipt -> 'original' ? 'masked' THEN -- the key "context" keeps these credentials only for forwards
+            receipt := jsonb_set(receipt, '{original}', (receipt -> 'original') - '{masked,credentials}'::text[] || (
+                SELECT coalesce(jsonb_object_agg(key, (
+                       SELECT string_agg(CASE WHEN hidden ? split_part(pair, '=', 1) OR pair ~ '^[^=]*[%+]' -- an escaped name
+                                              THEN regexp_replace(pair, '=.*', '=********') ELSE pair END, '&' ORDER BY n)
+                         FROM unnest(string_to_array(value, '&')) WITH ORDINALITY AS pairs (pair, n))), '{}')
+                  FROM jsonb_each_text(receipt -> 'original'),
+                       LATERAL (SELECT (receipt #> '{original,masked,query}') - ARRAY(SELECT jsonb_object_keys(receipt -> 'query'))) AS only_forwarded (hidden)
+                 WHERE key IN ('query', 'partial_query') AND hidden <> '{}'));
+        END IF;
+        IF receipt ? 'original' THEN -- a token that is kept for forwards may still be valid, for any body
+            receipt := jsonb_set(receipt, '{original}', regexp_replace((receipt -> 'original')::text,
+                                 'e(?:yJ|yA|w[ok0])[[:alnum:]_-]{8,}(?:(?:[.]|%2[Ee])[[:alnum:]_-]+){2}', '********', 'g')::jsonb);
+        END IF;
     END IF;
     IF theirs IS NOT NULL THEN
+        ours := current_setting('search_path');
         PERFORM set_config('search_path', theirs, true);
     END IF;
     IF unary THEN
