@@ -55,6 +55,18 @@ Test(db_gate, old_schema_runs_nothing)
     db_free(owner);
 }
 
+/* After migrate, the programs of the previous release keep running. */
+Test(db_gate, later_schema_is_accepted)
+{
+    struct db *owner = owner_session(), *db = test_session();
+
+    test_run(owner, "INSERT INTO hookonce_versions (version, name) "
+                    "SELECT max(version) + 1, 'later' FROM hookonce_versions");
+    cr_expect_eq(insert(db), ST_OK, "%s", db_error(db));
+    db_free(db);
+    db_free(owner);
+}
+
 /* A session checks once, and again after it has logged in anew. */
 Test(db_gate, checks_once_per_login)
 {
