@@ -17,10 +17,21 @@ enum status own_response_error(const struct web_response *response)
     return ST_OK;
 }
 
+/* Only a whole directive counts: a route's own may contain the word, as in private="hookonce". */
+static const char *find_mark(const char *header)
+{
+    const size_t len = strlen(OWN_RESPONSE_MARK);
+
+    for (; *(header += strspn(header, ", \t")) != '\0'; header += strcspn(header, ",")) {
+        if (strcspn(header, "=, \t") == len && strncmp(header, OWN_RESPONSE_MARK, len) == 0)
+            return header;
+    }
+    return NULL;
+}
+
 const char *own_response_outcome(const struct web_response *response)
 {
-    return response->outcome[0] != '\0' ? response->outcome
-                                        : strstr(response->cache_control, OWN_RESPONSE_MARK);
+    return response->outcome[0] != '\0' ? response->outcome : find_mark(response->cache_control);
 }
 
 bool own_response_accepts(const struct web_response *response)
