@@ -1,7 +1,7 @@
 -- 048: processes share the schedule of a sink with concurrency = 1. A session that calls no bound function does not load
 -- PL/pgSQL, and a bound function does not get the credentials that are stored only for forwards.
 -- The health check can read which fields were withheld from forwards.
--- No table is read or rewritten. The programs of version 47 keep working.
+-- Only the table of bindings is read, and none is rewritten. The programs of version 47 keep working.
 -- By hand: psql -1 -v ON_ERROR_STOP=1 -f 048_turns.sql
 
 CREATE OR REPLACE FUNCTION webhook_call(handler text, event jsonb, receipt jsonb) RETURNS void
@@ -71,5 +71,9 @@ SELECT provider, endpoint, event_id, request -> 'filters' AS filters, account,
        request #> '{original,masked}' AS masked
   FROM webhook_inbox
  WHERE purged_digest IS NULL;
+
+-- Every event looks up its binding. Autovacuum never analyzes a table with so few changes, so the planner would assume ten
+-- pages and build a bitmap, where reading the only page is quicker.
+ANALYZE webhook_handlers;
 
 INSERT INTO hookonce_versions (version, name) VALUES (48, 'turns');

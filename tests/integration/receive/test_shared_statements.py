@@ -179,6 +179,12 @@ class Plans(hook.Case):
         return max([float(rows) * int(loops) for rows, loops in re.findall(r"rows=([\d.]+) loops=(\d+)", plans)] +
                    [int(rows) for rows in re.findall(r"Rows Removed by .*: (\d+)", plans)])
 
+    def test_planner_knows_how_few_bindings_there_are(self):
+        if int(self.db.one("SHOW server_version_num")) < 140000:
+            self.skipTest("PostgreSQL 13 takes an empty table for one that was never analyzed")
+        self.db.sql(TELL)
+        self.assertRegex(self.db.sql("EXPLAIN SELECT * FROM webhook_handlers WHERE provider = 'stripe'")[0][0], "^Seq Scan")
+
     @hook.slow
     def test_list_takes_linear_time(self):
         self.write_conf("[endpoint mail]", "path = /mail", "provider = hmac", "secret = k", "header = X-Sign", "each = body", "id = body:id",
