@@ -23,7 +23,7 @@ static const char *find_mark(const char *header)
     const size_t len = strlen(OWN_RESPONSE_MARK);
 
     for (; *(header += strspn(header, ", \t")) != '\0'; header += strcspn(header, ",")) {
-        if (strcspn(header, "=, \t") == len && strncmp(header, OWN_RESPONSE_MARK, len) == 0)
+        if (strcspn(header, "=, \t\r\n") == len && strncmp(header, OWN_RESPONSE_MARK, len) == 0)
             return header;
     }
     return NULL;

@@ -9,7 +9,7 @@ Test(own_response, the_mark_is_a_whole_directive)
     static const struct {
         const char *header, *outcome;
     } cases[] = {
-        {"hookonce", "hookonce"},
+        {" hookonce\r\n", "hookonce\r\n"}, /* as web.c keeps it */
         {"no-store, hookonce=duplicate", "hookonce=duplicate"},
         {"no-store,\thookonce , private", "hookonce , private"},
         {"x-hookonce,hookonce", "hookonce"},
