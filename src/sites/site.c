@@ -117,7 +117,7 @@ static void update_sandbox(const struct sites *sites, const struct conf *conf)
         log_say(
             "%s: commands are left to cron or a dispatcher, because this process is "
             "sandboxed and cannot run them: to remove the sandbox, restart the responder, and set "
-            "sandbox = off in other configurations that share its processes",
+            "confine = off in other configurations that share its processes",
             conf->source);
 }
 
