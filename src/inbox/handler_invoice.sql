@@ -14,7 +14,8 @@
 , reported AS MATERIALIZED (
     SELECT endpoint, event_id, account, livemode, $invoice_id[i] AS id, $customer[i] AS customer, $status[i] AS status,
            $amount[i] AS amount, $created[i] AS created, $currency[i] AS currency, $is_payment[i] AS is_payment
-      FROM (SELECT *, array_position($event_id, event_id) AS i FROM receipt) AS numbered
+      -- Without OFFSET, each use of i would search the array again.
+      FROM (SELECT *, array_position($event_id, event_id) AS i FROM receipt OFFSET 0) AS numbered
      WHERE $invoice_id[i] IS NOT NULL
 
 -- 2. Insert the invoice, or move its status forward. The update has no WHERE, so that the invoice is

@@ -95,10 +95,9 @@ WITH given AS (
 
 -- 7. Keep the bodies that differ. The function returns a variant's id if it was kept before.
 ), kept AS MATERIALIZED (
-    SELECT webhook_keep_variant($provider, $endpoint, key, variant_type, payload, kept_body, coalesce(
-               -- include: receive_list_request
-           ), $rules) AS variant
-      FROM compared
+    SELECT webhook_keep_variant($provider, $endpoint, key, variant_type, payload, kept_body, element_request, $rules) AS variant
+      FROM compared,
+           -- include: receive_list_request
      WHERE differs AND EXISTS (SELECT FROM turn)
      ORDER BY n
 
