@@ -39,10 +39,6 @@ class Transport(Dispatch):
     def error(self):
         return self.db.message("last_error")
 
-    def command(self, *args, **env):
-        return subprocess.run([hook.OPERATOR, *args], env={**self.env, **env}, text=True, timeout=hook.PATIENCE,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-
 
 class Http(Transport):
     def test_custom_headers(self):
@@ -51,12 +47,12 @@ class Http(Transport):
         r = self.receiver(lambda request: (401, {}, b"bad: fromfile fromenv inline"))
         self.configure(crm=self.http(r, "header = Authorization: file:%s" % self.file, "header = X-Key: env:KEY",
                                      "header = X-Other: inline", "header = content-type: text/plain"))
-        self.command("dispatch", "--drain", KEY="fromenv")
+        self.hookonce("dispatch", "--drain", code=None, KEY="fromenv")
         self.assertEqual([r.requests[0].headers.get_all(name) for name in ("Authorization", "X-Key", "X-Other", "Content-Type")],
                          [["Bearer fromfile"], ["fromenv"], ["inline"], ["text/plain"]])
         self.assertEqual(self.error(), "HTTP 401: bad: *** *** ***")
         self.assertIn("header = X-Key: env:KEY\nheader = X-Other: ********\nheader = content-type: text/plain\n",
-                      self.command("config", KEY="fromenv").stdout)
+                      self.hookonce("config", KEY="fromenv").stdout)
 
     def test_invalid_options(self):
         self.file.write_text("one\nX-Two: two\n")
@@ -69,9 +65,9 @@ class Http(Transport):
                 *(("success_codes = " + codes, "200 to 599") for codes in ("199", "2000", "20x", "200, ok"))):
             with self.subTest(line):
                 self.configure(crm=self.http(r, line))
-                run = self.command("config")
+                run = self.hookonce("config", code=None)
                 self.assertNotEqual(run.returncode, 0)
-                self.assertIn(error, run.stdout)
+                self.assertIn(error, run.stderr)
 
     def test_success_codes(self):
         codes = [302, 202]
@@ -106,7 +102,7 @@ class Http(Transport):
     def test_hanging_dns_lookup(self):
         subprocess.run(["gcc", "-shared", "-fPIC", "-x", "c", "-", "-o", self.file], input=HANGING_RESOLVER, text=True, check=True)
         self.configure(crm=["type = http", "url = http://%s.invalid/" % ("x" * 64), SECRET, "timeout = 200ms"])
-        self.command("dispatch", "--drain", LD_PRELOAD=str(self.file))
+        self.hookonce("dispatch", "--drain", code=None, LD_PRELOAD=str(self.file))
         self.assertEqual(self.error(), "timed out after 200 ms while connecting or sending; to allow more time, set a longer timeout in [sink crm]")
 
     @unittest.skipIf(hook.SANITIZED, "AddressSanitizer must be the first library")
@@ -123,8 +119,8 @@ class Http(Transport):
         subprocess.run(["gcc", "-shared", "-fPIC", "-x", "c", "-", "-o", self.file], input=LATE_RESOLVER, text=True, check=True)
         self.configure(crm=["type = http", "url = http://%s.invalid:%d/" % ("x" * 64, late.server_port), SECRET, "timeout = 200ms"],
                        other=self.http(self.receiver(outlast_the_lookup), "timeout = 2m"))
-        run = self.command("dispatch", "--drain", LD_PRELOAD=str(self.file), GO=str(go))
-        self.assertIn("sink=other outcome=delivered", run.stdout)
+        run = self.hookonce("dispatch", "--drain", code=None, LD_PRELOAD=str(self.file), GO=str(go))
+        self.assertIn("sink=other outcome=delivered", run.stderr)
         self.assertEqual(late.requests, [])
 
 
