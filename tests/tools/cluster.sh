@@ -146,6 +146,7 @@ stop) ! running || ctl -m fast stop ;;
 kill)
     running || exit 0
     kill -STOP "$pid" # or it would make one more process meanwhile
+    while ps -o stat= -p "$pid" | grep -q '^[^TtZ]'; do sleep 0.02; done # a fork that has begun still completes
     all=$(echo $(ps -o pid= --ppid "$pid") "$pid")
     kill -9 $all 2>/dev/null || true
     # a busy machine takes its time: until then their shared memory is in use
