@@ -31,9 +31,10 @@ class Case(Forward):
         self.spool = pathlib.Path(web.path("/var/spool"))
         self.spool.mkdir(0o700)
         shutil.chown(self.spool, "www-data", "www-data")
-        self.env["HOOKONCE_CONF"] = web.write("/etc/hookonce.conf", "database = %s\nspool = %s\n[endpoint real]\npath = /webhooks/real\nprovider = %s\n"
-                                              "secret = %s\nforward = %s/app\n" % (self.db.url, self.spool if spool else "off", provider, SECRET, self.app.url),
-                                              0o640, "www-data")
+        self.conf = web.write("/etc/hookonce.conf", "database = %s\nspool = %s\n[endpoint real]\npath = /webhooks/real\nprovider = %s\n"
+                              "secret = %s\nforward = %s/app\n" % (self.db.url, self.spool if spool else "off", provider, SECRET, self.app.url),
+                              0o640, "www-data")
+        self.env["HOOKONCE_CONF"] = self.conf
         web.start()
         self.sent = []
         relay = Receiver(self.relay)
