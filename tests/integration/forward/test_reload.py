@@ -251,9 +251,11 @@ class SameFiles(Case):
                 "a missing secret": SECOND.replace(hook.SECRET, missing),
                 "an empty secret": SECOND.replace(hook.SECRET, "file:%s" % empty),
                 "a missing secret of a forwarding endpoint": SECOND.replace(hook.SECRET, missing) + self.to("/second"),
-                "a missing API key": SECOND + "api_key = %s\n" % missing,
                 "a missing secret of a sink": self.sink("crm", "secret = " + missing),
                 "a missing ca_file": SECOND + self.to("/second") + "ca_file = %s/missing\n" % self.dir}
+
+    def missing_api_key(self):
+        return SECOND + "api_key = file:%s/missing\n" % self.dir
 
     def code(self, *args):
         return self.hookonce(*args, code=None).returncode
@@ -304,6 +306,15 @@ class SameFiles(Case):
                 self.assertEqual(self.decisions(STRIPE + self.to("/0")), [True] * 3)
 
     @hook.slow
+    def test_an_error_of_purge_or_reconcile_blocks_no_edit(self):
+        self.start_all()
+        for path, top, section in ("/purge", "keep_payloads = 6m\n", ""), ("/reconcile", "", self.missing_api_key()):
+            with self.subTest(path):
+                self.assertEqual(self.decisions(top + STRIPE + self.to(path) + section), [True] * 3)
+                self.assertEqual(self.forwarded_to(), path)
+                self.assertEqual([self.code(*args) != 0 for args in (["config"], ["doctor"], ["status", "--check"])], [True] * 3)
+
+    @hook.slow
     def test_a_missing_secret_appears(self):
         self.start_all()
         text = STRIPE + self.to("/new") + SECOND.replace(hook.SECRET, "file:%s/secret" % self.dir)
@@ -329,7 +340,7 @@ class SameFiles(Case):
 
     @hook.slow
     def test_new_programs_forward_what_they_accept(self):
-        for n, (name, text) in enumerate(self.broken_sections().items()):
+        for n, (name, text) in enumerate({**self.broken_sections(), "a missing API key": self.missing_api_key()}.items()):
             for command in "dispatch", "worker", None:
                 with self.subTest(name, command=command):
                     self.write_conf(("" if command else "drain = 5s\n") + STRIPE + self.to("/app") + text)
