@@ -75,6 +75,7 @@ class RouteUrl(hook.Case):
     @hook.long
     def test_a_loop_without_any_header_stops(self):
         self.removed, self.hides_outcome = OWN_HEADERS, True
+        self.forward += "\nconcurrency = 1"  # or the second event could be sent before the response that reveals the loop
         self.receive_without_id()
         self.check_return(2)
         self.assertIn("sink_gone", self.hookonce("causes", code=None).stdout)
