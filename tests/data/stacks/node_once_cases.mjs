@@ -198,6 +198,7 @@ function asynchronousCases(library, name) {
     await assert.rejects(once(forward(key), pool, work), /within two minutes/);
     await pool.query("SELECT 1");
     await pool.end();
+    context.mock.timers.reset(); // or the other pool could not cancel its idle timer, which would close a connection in use
     assert.deepEqual(await stored(key), [0, 0]);
   });
 
