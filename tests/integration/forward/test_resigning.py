@@ -58,8 +58,9 @@ class Resigning(Forward):
     @hook.slow
     def test_presets(self):
         names, unsigned = sorted(presets.ROWS), set()
+        windows = dict.fromkeys(("alertmanager", "ghost", "supabase"), "duplicate_window = 1h\n")  # their own could end during the test
         for group in (names[n:n + SINKS_MAX] for n in range(0, len(names), SINKS_MAX)):
-            r = self.start("".join(presets.section(name, more="forward = %s/%s\n" % (self.app.url, name)) for name in group))
+            r = self.start("".join(presets.section(name, more="forward = %s/%s\n" % (self.app.url, name) + windows.get(name, "")) for name in group))
             unsigned.update(re.findall(r"events from (\S+) cannot be re-signed", self.cli("config")))
             original = {}
             for name in group:
