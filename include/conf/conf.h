@@ -78,6 +78,13 @@ enum conf_mode {
     MODE_AUTO   /* like sync if the handler succeeds within the deadline, else like async */
 };
 
+/* The key "rule": how the web server brings the requests for a route's own URL to hookonce. */
+enum conf_rule {
+    RULE_NONE,  /* no rule is declared */
+    RULE_PLAIN, /* the route gets only what hookonce forwards */
+    RULE_FRONT  /* hookonce-front.php runs the route for any request that hookonce does not take */
+};
+
 /* The values of the key "forward". */
 struct conf_forwards {
     int count;
@@ -101,6 +108,11 @@ struct conf_endpoint {
     enum conf_mode mode;
     int deadline_ms; /* time limit for the handler in mode auto */
     bool spools;     /* uses the spool, if there is one */
+
+    enum conf_rule rule; /* with a rule, the first forward is the route */
+    /* The URL that the provider calls: the key "url", or with a rule, the route's; NULL: unknown.
+     * Its query may hold a secret. policy.url has it only if the provider signs it. */
+    const char *url, *written_url;
 
     struct conf_forwards forwards;
     const char *send_error; /* in a key of JOB_SEND; its forwards get it as their "wrong" */

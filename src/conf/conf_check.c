@@ -269,7 +269,7 @@ static void check_tenants(struct conf_reader *r, struct conf_endpoint *e)
     if (conf_is_per_tenant(&e->written_certificate))
         conf_error(r, conf_line_of(e, "certificate"),
                    "certificate is the provider's, and the same for all tenants: remove {tenant}");
-    if (e->policy.url != NULL && !names_tenant(e->policy.url))
+    if (e->written_url != NULL && !names_tenant(e->written_url))
         conf_error(r, conf_line_of(e, "url"),
                    "url must contain {tenant}, because each tenant has its own URL");
     if (conf_given(e, "builtin_handlers") && e->builtin_handlers)
@@ -391,18 +391,11 @@ static void check_scheme_keys(struct conf_reader *r, struct conf_endpoint *e)
         keep_preset_id(e);
 }
 
-/* Rejects keys that have no effect for the provider, which are probably mistakes, and a missing
- * url. */
+/* Rejects keys that have no effect for the provider, which are probably mistakes. */
 static void check_applicable_keys(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
-    bool signs_url = scheme_signs(scheme, "{url}");
 
-    if (signs_url && e->policy.url == NULL)
-        conf_error(r, e->line,
-                   "endpoint \"%s\" has no url, and %s signs it: add url = https://..., exactly "
-                   "as registered with the provider",
-                   e->name, scheme->provider);
     if (scheme != &e->own && conf_secret_offset(e->path) > 0)
         conf_error(r, e->line,
                    "endpoint \"%s\" has %s in its path, but %s uses signatures: remove it", e->name,
@@ -412,9 +405,6 @@ static void check_applicable_keys(struct conf_reader *r, const struct conf_endpo
                    "endpoint \"%s\": in mode sync one failing element would block all others: "
                    "use mode = auto",
                    e->name);
-    if (!signs_url && e->policy.url != NULL)
-        conf_error(r, e->line, "endpoint \"%s\" has a url, but %s does not sign it: remove it",
-                   e->name, scheme->provider);
     if (e->policy.tolerance > 0 && scheme_tolerance(scheme) == 0)
         conf_error(r, e->line,
                    "endpoint \"%s\" has a tolerance, but %s does not sign a timestamp: remove it",
@@ -515,6 +505,7 @@ static void check_endpoint(struct conf_reader *r, struct conf_endpoint *e)
         check_custom_scheme(r, e);
     check_scheme_keys(r, e);
     conf_apply_defaults(e);
+    conf_check_url(r, e);
     check_applicable_keys(r, e);
     conf_check_reply(r, e);
     if (conf_needs_api_key(e) && e->written_key.count == 0)
@@ -604,4 +595,6 @@ void conf_check(struct conf_reader *r)
         conf_check_sink(r, &conf->sinks[i]);
     }
     r->target.sink = NULL;
+    if (r->status == ST_OK)
+        conf_check_fronts(conf);
 }

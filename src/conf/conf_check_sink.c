@@ -365,7 +365,8 @@ static void note_signed_url(struct conf_reader *r, const struct conf_endpoint *e
     for (int i = 0; i < e->forwards.count; i++) {
         const struct conf_sink *sink = e->forwards.sinks[i];
 
-        if (sink->type != SINK_HTTP || sink->sign_url != SIGN_URL_UNSET)
+        if (sink->type != SINK_HTTP || sink->sign_url != SIGN_URL_UNSET ||
+            (i == 0 && e->rule != RULE_NONE)) /* both URLs are the same */
             continue;
         snprintf(note, sizeof(note),
                  "%s signs the URL, and forwards are signed for the endpoint's url. If the route "

@@ -317,8 +317,8 @@ const struct conf_key conf_hmac_keys[] = {
      .wrong =
          "must be text (the whole secret is the key), base64 (the bytes after whsec_), hex, or either (text or base64)",
      .help = "encoding of the secret: text, base64, hex, or either (text or base64)"},
-    {CONF_ENDPOINT, "url", CONF_TEXT, IN_ENDPOINT(policy.url), .check = check_url,
-     .help = "the exact public URL, for providers that sign it"},
+    {CONF_ENDPOINT, "url", CONF_TEXT, IN_ENDPOINT(written_url), .check = check_url,
+     .help = "the exact URL that the provider calls"},
     {CONF_ENDPOINT, "certificate", CONF_SECRETS, IN_ENDPOINT(written_certificate), .of = OF_HMAC,
      .help = "file:PATH of the provider's certificate, used instead of fetching it"},
     {CONF_ENDPOINT, "sender", CONF_TEXT, IN_ENDPOINT(own.provider), .of = OF_HMAC,

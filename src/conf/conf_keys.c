@@ -239,6 +239,9 @@ const char *conf_mode_name(enum conf_mode mode)
     return conf_word_of(modes, (int)mode);
 }
 
+static const struct conf_word rules[] = {
+    {"off", RULE_NONE}, {"plain", RULE_PLAIN}, {"front", RULE_FRONT}, {NULL, 0}};
+
 static const struct conf_word livemodes[] = {{"both", -1}, {"true", 1}, {"false", 0}, {"on", 1},
                                              {"off", 0},   {"yes", 1},  {"no", 0},    {NULL, 0}};
 
@@ -309,6 +312,9 @@ const struct conf_key conf_main_keys[] = {
     {CONF_ENDPOINT, "spool", CONF_SWITCH, IN_ENDPOINT(spools), .of_spool = true,
      .wrong = "must be on or off here: the directory belongs above the first section",
      .help = "spool deliveries during a database outage; off only if retries cover mode sync"},
+    {CONF_ENDPOINT, "rule", CONF_WORD, IN_ENDPOINT(rule), "off", .words = rules,
+     .wrong = "must be front, plain or off",
+     .help = "the web server's rule that keeps the route's URL: front, plain or off"},
     {CONF_ENDPOINT, "max_body", CONF_SIZE, IN_ENDPOINT(max_body), NULL, 1024, 64L << 20,
      .wrong = "must be bytes from 1024 to 67108864 (or 1K to 64M)",
      .help = "maximum size of the request body"},

@@ -140,6 +140,11 @@ void conf_complete_success_texts(struct conf_reader *r);
 /* Warns about what a validated endpoint cannot store, and about forwards that a route may reject.
  */
 void conf_note_requests(struct conf_reader *r, const struct conf_endpoint *e);
+/* Sets an endpoint's URL, and validates its key "rule". Must follow conf_apply_defaults. */
+void conf_check_url(struct conf_reader *r, struct conf_endpoint *e);
+/* Gives each endpoint behind the front the error of its route's forward. It then refuses requests,
+ * so that the route gets them at once and they do not wait for the correction. */
+void conf_check_fronts(struct conf *conf);
 /* Resolves the connection string if it is written as env:NAME or file:PATH. */
 void conf_resolve_database(struct conf_reader *r);
 /* Completes and checks [alerts], also after an error elsewhere. */

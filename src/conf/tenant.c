@@ -144,6 +144,7 @@ static void fill(struct tenant *t, const struct conf_endpoint *section, const ch
     expand(t, &e->path);
     expand(t, &e->api);
     expand(t, &e->policy.api);
+    expand(t, &e->url);
     expand(t, &e->policy.url);
     read_secrets(t);
     if (conf_is_per_tenant(&e->written_token))

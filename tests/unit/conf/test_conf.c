@@ -1594,7 +1594,7 @@ Test(conf, mistakes_of_providers)
          "add url = https://"},
         {"no url, described", GLOBAL HMAC SIGNS "signed = {url}{body}\n", 2, "no url", "add url"},
         {"url no url", GLOBAL HMAC "url = example.com\n", 6, "url must begin", "https://"},
-        {"url not signed", GOOD "url = https://example.com\n", 2, "does not sign it", "remove it"},
+        {"rule without a route", GOOD "rule = front\n", 6, "needs the route", "forward = URL"},
         {"tolerance without a time",
          GLOBAL "[endpoint a]\npath = /a\nprovider = github\nsecret = k\ntolerance = 5\n", 2,
          "does not sign a timestamp", "remove it"},
