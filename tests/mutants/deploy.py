@@ -1,5 +1,7 @@
 """Mutants of httpd-conf/, by guarantee. tests/tools/mutants.py describes the format."""
 
+CRON = "httpd-conf/packaging/tarball/cron.sh"
+
 MUTANTS = {
     1: (
         ("the responder's unit forbids what it calls", [("httpd-conf/systemd/hookonce-fcgi@.service", "@system-service seccomp", "@system-service")],
@@ -15,5 +17,17 @@ MUTANTS = {
          ["cluster/test_patroni_version.py::PatroniVersion::test_every_member_is_asked"]),
         ("a subscriber passes the cluster check as the standby", [("httpd-conf/cluster/safety.py", " AND datid IS NULL", "")],
          ["cluster/test_synchronous_standby.py::SynchronousStandby::test_subscription"]),
+        ("cron overlooks a deleted responder", [(CRON, '! $checks || verify_responder_exists', ':')],
+         ["deploy/test_cron.py::WebFiles::test_a_deleted_cgi_bin_is_reported"]),
+    ),
+    11: (
+        ("an update turns off the site's rewrite rules", [(CRON, '[ ! -d $state ] && ', '')],
+         ["deploy/test_cron.py::WebFiles::test_an_installation_that_has_run_before_is_not_exempt"]),
+        ("cron restores a deleted exemption", [(CRON, ' && ! grep -Fqx "$1" $exempted', '')],
+         ["deploy/test_cron.py::WebFiles::test_what_the_user_deletes_stays_deleted"]),
+        ("cron overwrites an edited section", [(CRON, '*) mark_exempted "$file"; return ;;', '')],
+         ["deploy/test_cron.py::WebFiles::test_the_section_follows_the_site_until_the_user_edits_it"]),
+        ("the file of 1.6.0 goes on hiding Authorization", [(CRON, 'if needs_repair "$file"', 'if false')],
+         ["deploy/test_cron.py::WebFiles::test_only_the_unchanged_file_of_1_6_0_is_repaired"]),
     ),
 }

@@ -8,6 +8,8 @@ set -u
 umask 077
 cd "$(dirname "$0")/.." || exit
 state=.hookonce.cron log=hookonce-worker.log users=.hookonce.users
+# Exists only if this job has begun the installation. Lists the .htaccess files that need no new exemption.
+exempted=$state/exempted
 
 # Also for an account whose cron sends no mail.
 say() {
@@ -103,11 +105,11 @@ redirects_to_https() { # DIRECTORY
         inherited "$1" | grep -Eqi '(RewriteCond|<If).*(HTTPS|SSL|PORT|SCHEME|Proto|Visitor)\}'
 }
 
-# Prints the section that keeps the site's rewrite rules away from the dashboard. It takes over the
-# site's redirect to HTTPS, which would in any case come only after the password prompt.
-exemption() { # DIRECTORY
+# Prints the section that keeps the site's rewrite rules away from the dashboard. With "https", it takes
+# over the site's redirect to HTTPS, which would in any case come only after the password prompt.
+exemption() { # https|plain
     echo "# BEGIN rewrite rules: hookonce/cron keeps this section up to date"
-    if redirects_to_https "$1"; then
+    if [ "$1" = https ]; then
         cat <<'END'
 <IfModule mod_rewrite.c>
     RewriteEngine On
@@ -133,28 +135,78 @@ has_site_rules() { # DIRECTORY
     inherited "$1" | grep -qi RewriteRule || redirects_to_https "$1"
 }
 
-# Rewrite directives of the user's own in that file already replace those of the site.
-exempt_dashboard() { # DIRECTORY
-    file=$1/.htaccess wanted=
-    rest=$(without_exemption "$file") || return
-    if has_site_rules "$1" && ! printf %s "$rest" | grep -qi '^[[:space:]]*Rewrite'; then
-        wanted=$(exemption "$1")
-    fi
-    [ "$wanted" != "$(sed -n '/^# BEGIN rewrite rules/,/^# END rewrite rules/p' "$file" 2>/dev/null)" ] || return 0
-    printf '%s\n\n%s\n' "$rest" "$wanted" >"$file.$$" && chmod 644 "$file.$$" && mv -f "$file.$$" "$file"
+# The web server must never read half a file.
+replace_file() { # FILE TEXT
+    printf '%s\n' "$2" >"$1.$$" && chmod 644 "$1.$$" && mv -f "$1.$$" "$1"
 }
 
-# cgi-bin is the user's directory, so a file that is already there stays as it is.
-exempt_responder() { # DIRECTORY
-    [ ! -e "$1/.htaccess" ] && has_site_rules "$1" || return 0
-    (umask 022 && cat >"$1/.htaccess") <<'END'
-# Created by hookonce/cron: the site's rewrite rules must not apply to hookonce.
+# A file gets its exemption only once, so that the user can delete it.
+awaits_exemption() { # HTACCESS
+    [ -e $exempted ] && ! grep -Fqx "$1" $exempted
+}
+
+mark_exempted() { # HTACCESS
+    ! awaits_exemption "$1" || printf '%s\n' "$1" >>$exempted
+}
+
+# A second upload of the whole archive replaces the dashboard's file with one that has no login and no exemption.
+unmark_if_uploaded() { # HTACCESS
+    grep -Fqsx "$1" $exempted && grep -qs '^Require all denied' "$1" && ! grep -qi '^[[:space:]]*Auth' "$1" || return 0
+    replace_file $exempted "$(grep -Fvx "$1" $exempted)"
+}
+
+# Until the user edits or deletes the section, it follows the site's redirect to HTTPS.
+exempt_dashboard() { # DIRECTORY
+    file=$1/.htaccess
+    current=$(sed -n '/^# BEGIN rewrite rules/,/^# END rewrite rules/p' "$file" 2>/dev/null | tr -d '\r')
+    case $current in
+    '') awaits_exemption "$file" && has_site_rules "$1" || return 0 ;;
+    "$(exemption https)" | "$(exemption plain)") ;;
+    *) mark_exempted "$file"; return ;;
+    esac
+    rest=$(without_exemption "$file") || return
+    if printf %s "$rest" | grep -qi '^[[:space:]]*Rewrite'; then
+        wanted= # the user's own directives already replace those of the site
+    elif redirects_to_https "$1"; then
+        wanted=$(exemption https)
+    else
+        wanted=$(exemption plain)
+    fi
+    [ "$wanted" = "$current" ] || replace_file "$file" "$(printf '%s\n\n%s' "$rest" "$wanted")" || return
+    mark_exempted "$file"
+}
+
+# WordPress and Laravel pass Authorization on by a rewrite rule, so SetEnvIf takes that rule's place.
+responder_exemption() {
+    cat <<'END'
+# Created once by hookonce/cron, to keep the site's rewrite rules away from hookonce.
 <Files hookonce.fcgi>
     <IfModule mod_rewrite.c>
         RewriteEngine Off
+        <IfModule mod_setenvif.c>
+            SetEnvIf Authorization "(.+)" HTTP_AUTHORIZATION=$1
+        </IfModule>
     </IfModule>
 </Files>
 END
+}
+
+# Recognizes the exact file that release 1.6.0 wrote, which lacks the line for Authorization.
+needs_repair() { # HTACCESS
+    [ -r "$1" ] && [ "$(sha1sum <"$1")" = "89c4047f0c2e894cf45571321c5c422bb1f77ba0  -" ]
+}
+
+# cgi-bin is the user's directory, so any other file that is already there stays as it is.
+exempt_responder() { # DIRECTORY
+    file=$1/.htaccess
+    if needs_repair "$file"; then
+        replace_file "$file" "$(responder_exemption)" || return
+        say "$file now passes the header Authorization on: see hookonce/guides/releases/1.7.0.md"
+    elif [ ! -e "$file" ]; then
+        awaits_exemption "$file" && has_site_rules "$1" || return 0
+        replace_file "$file" "$(responder_exemption)" || return
+    fi
+    mark_exempted "$file"
 }
 
 # Nothing else would report a web program that cannot start.
@@ -165,19 +217,44 @@ verify() {
     done
 }
 
+remember_responder() { # FILE
+    [ -f "$1" ] && stat -Lc '%s %n' "$1" >$state/responder
+}
+
+# The user may move or rename the responder, so it is missing only if no file has its name and no program
+# its size. The search leaves out hidden directories, such as a file manager's trash.
+verify_responder_exists() {
+    [ -e $state/responder ] && read -r size file <$state/responder || return 0
+    remember_responder "$file" ||
+        remember_responder "$(find -H ./* -name '.*' -prune -o -type f \
+            \( -name hookonce.fcgi -o -size "${size}c" -perm -100 \) -print 2>/dev/null | head -n 1)" ||
+        say "$file is missing, so deliveries fail. Upload it again. If you have removed it on purpose, delete $state/responder."
+}
+
 # The document root may have any name, and lie up to three levels below the home directory.
 # Some hosts have cgi-bin beside it.
 prepare_web() {
+    [ -e $state/responder ] || remember_responder ./bin/hookonce.fcgi # its place for hookonce.php
     for directory in cgi-bin/hookonce */*/hookonce */*/*/hookonce */*/*/*/hookonce; do
         [ -f "$directory/hookonce-page.cgi" ] || continue
         directory=./$directory
         make_runnable "${directory%/*}" "${directory%/*}/hookonce.fcgi" "$directory" "$directory/hookonce-page.cgi"
         ! $checks || verify "${directory%/*}/hookonce.fcgi" "$directory/hookonce-page.cgi"
+        [ -e $state/responder ] || remember_responder "${directory%/*}/hookonce.fcgi"
+        unmark_if_uploaded "$directory/.htaccess"
         has_other_login "$directory/.htaccess" || create_login "$directory/.htaccess" ||
             say "cannot create the login in $directory"
         { exempt_responder "${directory%/*}" && exempt_dashboard "$directory"; } ||
             say "cannot exempt $directory from the site's rewrite rules"
     done
+    ! $checks || verify_responder_exists
+}
+
+# An installation that has run before may depend on the site's rewrite rules, so it gets no exemptions.
+# If it has run without this job, only its logs show that.
+create_state() {
+    [ ! -d $state ] && mkdir -p $state || return 0
+    [ -e $log ] || [ -s hookonce.log ] || : >>$exempted
 }
 
 # Only until the database has worked once. Later, an empty one is being restored or is the wrong
@@ -209,7 +286,7 @@ if [ "$(pwd -P)" != "$(cd && pwd -P)" ]; then
     echo "If the web server serves that place, change the secret and the database's password."
     exit 1
 fi
-mkdir -p $state
+create_state
 is_due check 900 && checks=true || checks=false
 make_runnable bin/hookonce bin/hookonce.fcgi
 if ! bin/hookonce --version >/dev/null 2>&1; then

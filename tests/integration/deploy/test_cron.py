@@ -62,6 +62,116 @@ class Update(unittest.TestCase):
                 self.assertEqual(pathlib.Path(home, "calls").read_text().split()[-5:], ["worker", "alerts", "purge", "status", "worker"])
 
 
+class WebFiles(unittest.TestCase):
+    """No harm: which files the script writes, in each state of an installation. No program takes part in that, so
+    the programs here only fail, as they do without a database. tests/hosts/test_update.py updates real releases."""
+    FROM_1_6_0 = ("# Created by hookonce/cron: the site's rewrite rules must not apply to hookonce.\n<Files hookonce.fcgi>\n"
+                  "    <IfModule mod_rewrite.c>\n        RewriteEngine Off\n    </IfModule>\n</Files>\n")
+
+    def setUp(self) -> None:
+        self.home = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.home)
+        self.write("hookonce/cron", pathlib.Path(TARBALL, "cron.sh").read_text())
+        self.write("bin/hookonce", '#!/bin/sh\n[ "$1" = --version ]\n')
+        self.write("hookonce.log", "")
+        self.site = self.write("my shop/.htaccess", WORDPRESS)
+        self.program = self.write("my shop/cgi-bin/hookonce.fcgi", "responder")
+        page = self.write("my shop/cgi-bin/hookonce/hookonce-page.cgi", "page")
+        self.write("hookonce/checksums", "".join(hashlib.sha1(p.read_bytes()).hexdigest() + "  -\n" for p in (self.program, page)))
+        self.responder, self.dashboard = self.program.with_name(".htaccess"), page.with_name(".htaccess")
+        shutil.copyfile(TARBALL + "dashboard.htaccess", self.dashboard)
+
+    def write(self, name: str, text: str) -> pathlib.Path:
+        (self.home / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.home / name).write_text(text)
+        return self.home / name
+
+    def cron(self) -> str:
+        (self.home / ".hookonce.cron/check").unlink(missing_ok=True)
+        run = subprocess.run(["sh", "hookonce/cron"], cwd=self.home, env={"HOME": self.home, "PATH": "/usr/bin:/bin"},
+                             capture_output=True, text=True, timeout=hook.PATIENCE)
+        self.assertEqual((run.returncode, run.stderr), (0, ""))
+        self.assertNotIn("cannot", run.stdout)
+        return run.stdout.strip()
+
+    def exempt_after_cron(self) -> list[pathlib.Path]:
+        self.cron()
+        return [file for file in (self.responder, self.dashboard) if file.exists() and "RewriteEngine" in file.read_text()]
+
+    def test_a_new_installation_is_exempt_once_the_site_has_rules(self) -> None:
+        self.site.unlink()
+        self.assertEqual(self.exempt_after_cron(), [])
+        self.site.write_text(WORDPRESS)
+        self.assertEqual(self.exempt_after_cron(), [self.responder, self.dashboard])
+
+    def test_an_installation_that_has_run_before_is_not_exempt(self) -> None:
+        for trace, text in (".hookonce.cron/check", "1\n"), ("hookonce-worker.log", ""), ("hookonce.log", "status=200\n"):
+            with self.subTest(trace):
+                self.setUp()
+                self.write(trace, text)
+                self.assertEqual(self.exempt_after_cron() + self.exempt_after_cron(), [])
+
+    def test_what_the_user_deletes_stays_deleted(self) -> None:
+        self.cron()
+        self.responder.unlink()
+        self.dashboard.write_text(self.dashboard.read_text().partition("# BEGIN rewrite rules")[0])
+        self.assertEqual(self.exempt_after_cron(), [])
+        self.dashboard.unlink()
+        self.assertEqual(self.exempt_after_cron(), [])
+        self.assertIn("Require valid-user", self.dashboard.read_text())
+
+    def test_a_second_upload_is_not_a_deletion(self) -> None:
+        self.cron()
+        self.responder.unlink()
+        shutil.copyfile(TARBALL + "dashboard.htaccess", self.dashboard)
+        self.assertEqual(self.exempt_after_cron(), [self.dashboard])
+
+    def test_the_section_follows_the_site_until_the_user_edits_it(self) -> None:
+        self.cron()
+        (self.home / ".hookonce.cron/exempted").unlink()  # as 1.6.0 leaves it
+        self.site.write_text(TO_HTTPS)
+        self.cron()
+        edited = self.dashboard.read_text().replace("CF-Visitor", "CloudFront-Forwarded-Proto")
+        self.assertIn("CloudFront", edited)
+        self.dashboard.write_text(edited)
+        self.assertEqual((self.cron(), self.dashboard.read_text()), ("", edited))
+
+    def test_the_section_gives_way_to_the_user_s_rules(self) -> None:
+        self.cron()
+        self.dashboard.write_text(TO_HTTPS + self.dashboard.read_text(), newline="\r\n")  # an editor on Windows
+        self.cron()
+        self.assertEqual(re.findall(r"RewriteEngine (\w+)", self.dashboard.read_text()), ["On"])
+
+    def test_only_the_unchanged_file_of_1_6_0_is_repaired(self) -> None:
+        self.write(".hookonce.cron/installed", "")
+        self.responder.write_text(self.FROM_1_6_0)
+        self.assertIn("now passes the header Authorization on", self.cron())
+        repaired = self.responder.read_text()
+        self.assertIn(guides.blocks("shared-hosting", "Sites with rewrite rules")[0], repaired)
+        self.assertEqual(self.responder.stat().st_mode & 0o777, 0o644)
+        for text in repaired, re.sub(r".*mod_setenvif.*\n.*\n.*\n", "", repaired), self.FROM_1_6_0 + "# mine\n", "":
+            self.responder.write_text(text)
+            self.assertEqual((self.cron(), self.responder.read_text()), ("", text))
+
+    def test_a_deleted_responder_is_reported_but_not_a_moved_one(self) -> None:
+        self.cron()
+        for place in "bin/hookonce.fcgi", "my shop/pay/webhook.cgi":
+            self.program = self.program.rename(self.write(place, ""))
+            self.assertEqual(self.cron(), "")
+        self.program.write_text("the next release")
+        self.assertEqual(self.cron(), "")
+        self.program.rename(self.write(".trash/hookonce.fcgi", ""))
+        for _ in range(2):
+            self.assertIn("my shop/pay/webhook.cgi is missing", self.cron())
+        (self.home / re.search(r"delete (\S+)\.$", self.cron())[1]).unlink()
+        self.assertEqual(self.cron(), "")
+
+    def test_a_deleted_cgi_bin_is_reported(self) -> None:
+        self.cron()
+        shutil.rmtree(self.program.parent)
+        self.assertIn("my shop/cgi-bin/hookonce.fcgi is missing", self.cron())
+
+
 @hook.slow
 @unittest.skipIf(os.getuid() != 0, "Apache needs root")
 class Account(unittest.TestCase):
@@ -159,6 +269,20 @@ class Account(unittest.TestCase):
         own.write_text("# mine\n")
         self.cron()
         self.assertEqual(own.read_text(), "# mine\n")
+
+    def test_the_guide_s_lines_exempt_an_older_installation(self) -> None:
+        (self.root / ".htaccess").write_text(INTO_PUBLIC)
+        (self.home / "hookonce.log").write_text("status=200\n")
+        shutil.chown(self.home / "hookonce.log", "www-data")
+        self.cron()
+        self.assertNotEqual(self.statuses(self.login()), [200])
+        (self.root / "cgi-bin/.htaccess").write_text(guides.blocks("shared-hosting", "Sites with rewrite rules")[0])
+        self.htaccess.write_text(self.htaccess.read_text() + guides.blocks("archive", "The site's rewrite rules")[0])
+        self.assertEqual(self.statuses(None, self.login()), [401, 200])
+        self.assertEqual(hook.deliver(self.web.port, hook.paid("evt_1"), path="/cgi-bin/hookonce.fcgi/webhooks/stripe").status, 200)
+        (self.root / ".htaccess").write_text(TO_HTTPS)
+        self.cron()
+        self.assertEqual(self.statuses(None), [302])
 
     def test_openlitespeed_leaves_the_login_to_the_dashboard(self):
         self.cron()
