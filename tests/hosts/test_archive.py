@@ -9,7 +9,6 @@ import shutil
 import socket
 import ssl
 import subprocess
-import tarfile
 import time
 import unittest
 
@@ -57,8 +56,7 @@ class Installation:
         self.application.probe_answer = lambda request: 405
         self.host = self.running(self.kind(self.release, self.names, self.cluster.certificate, self.packages))
         self.host.write(self.ca_bundle, self.host.read("home/me/ca.pem"))
-        shutil.copy("/bin/busybox", self.host.path("bin"))  # static: a shell and the utilities that the host lacks
-        self.assertEqual(self.host.run("/bin/busybox", "--install", "-s", "/bin", user=0).returncode, 0)
+        self.host.install_busybox()
 
     def running(self, server):
         self.addCleanup(server.stop)
@@ -118,13 +116,9 @@ class Installation:
         self.check_verification()
 
     def upload(self):
-        """FTP gives every file mode 644."""
         archive = "%s-dist/hookonce-linux-%s.tar.gz" % (hook.BUILD, self.arch)
         self.assertLess(os.path.getsize(archive), 8 << 20)
-        self.host.unpack(archive)
-        with tarfile.open(archive) as members:
-            for member in members:
-                os.chmod(self.host.path("home/me/" + member.name), 0o755 if member.isdir() else 0o644)
+        self.host.upload(archive)
 
     def check_forward(self):
         """The responder forwards by itself, without waiting for cron."""

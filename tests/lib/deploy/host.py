@@ -7,6 +7,7 @@ import shutil
 import socket
 import struct
 import subprocess
+import tarfile
 import tempfile
 import threading
 
@@ -152,6 +153,11 @@ class Host:
         subprocess.run(["mmdebstrap", "--quiet", "--variant=extract", "--include=" + ",".join(
             ("base-files", "libc6", *packages)), release, self.dir, mirror], check=True)
 
+    def install_busybox(self) -> None:
+        """Adds a shell and the utilities that the host lacks, as one static program."""
+        shutil.copy("/bin/busybox", self.path("bin"))
+        self.run("/bin/busybox", "--install", "-s", "/bin", user=0).check_returncode()
+
     def path(self, path):
         return os.path.join(self.dir, path.lstrip("/"))
 
@@ -173,6 +179,13 @@ class Host:
         """As the user does it, in the home."""
         subprocess.run(["setpriv", "--reuid", str(ME), "--regid", str(ME), "--clear-groups", "tar", "-C", self.path("home/me"), "-xzf", "-"],
                        check=True, stdin=open(archive, "rb"))
+
+    def upload(self, archive: str | os.PathLike) -> None:
+        """FTP gives every file mode 644."""
+        self.unpack(archive)
+        with tarfile.open(archive) as members:
+            for member in members:
+                os.chmod(self.path("home/me/" + member.name), 0o755 if member.isdir() else 0o644)
 
     def fill(self, database):
         """Types the two values into the configuration."""
