@@ -36,8 +36,11 @@ struct gateway {
 
     /* Returns why a body with the required fields is still not a notification, or NULL. */
     const char *(*problem)(const struct notification *n);
-    /* Returns the hash that a request names. header: the signature's header, or its layout. */
+    /* Returns the hash that a request names. header: the header or field with the signature. For
+     * a request that is being signed, it is the header's layout, or empty. */
     enum digest_hash (*hash)(const struct notification *n, const char *header);
+    /* Returns what follows a new signature in base64url. */
+    const char *(*padding)(const struct notification *n);
     /* Appends the text for {gateway}. */
     void (*write)(const struct notification *n, const char *secret, struct buf *out);
     /* Appends the key of the HMAC. ST_SIG_FORGED: the secret does not fit. ST_INTERNAL. */

@@ -21,6 +21,14 @@ static bool has_previous_id(const struct conf_endpoint *e)
     return e->own.older_id[0].where != NULL || e->policy.scheme->former != NULL;
 }
 
+/* Returns whether a gateway's notification may have been spooled under its previous id. */
+static bool may_have_outdated_id(const struct request *r)
+{
+    return r->spooled_ms > 0 && r->endpoint->policy.scheme->gateway != NULL &&
+           has_previous_id(r->endpoint) && r->elements.get == NULL && r->event.older_id == NULL &&
+           !event_recurs(r->endpoint, &r->event);
+}
+
 static void add_event(const struct request *r, int i, const struct event *event, void *array)
 {
     const struct scheme *scheme = r->endpoint->policy.scheme;
@@ -44,6 +52,28 @@ static void add_event(const struct request *r, int i, const struct event *event,
         jsonbuild_text(wanted, "type", event->type);
         jsonbuild_text(wanted, "body", event->text);
     }
+}
+
+/* Looks a spooled notification up under both its ids. It takes the current one only if a retry has
+ * overtaken it, or if a different notification has the id under which it was spooled. */
+static enum status add_both_ids(const struct request *r, struct jsonbuild *wanted)
+{
+    struct event event = r->event;
+    struct buf current;
+    enum status status;
+
+    buf_init(&current, EVENT_NAME_MAX);
+    id_of_content(r->endpoint->policy.scheme, event.type, event.text, &current);
+    status = buf_status(&current, ST_NOMEM);
+    if (status == ST_OK && current.len > 0 && strcmp(current.data, event.id) != 0) {
+        event.older_id = current.data;
+        add_event(r, 0, &event, wanted);
+        event.older_id = event.id;
+        event.id = current.data;
+        add_event(r, 0, &event, wanted);
+    }
+    buf_release(&current);
+    return status;
 }
 
 /* Compares an event with a purged receipt under its previous id. If that is ambiguous, it is a
@@ -71,6 +101,8 @@ static enum status take_key(struct request *r, int row)
     bool same = db_value(rows, row, PREVIOUS_KEY) != NULL;
     enum status status = ST_OK;
 
+    if (!same && may_have_outdated_id(r))
+        return ST_OK; /* no receipt: the event's other row decides, or it keeps its id */
     if (stored != NULL)
         status = id_same_event(r->endpoint->policy.scheme, db_value(rows, row, TYPE),
                                db_value(rows, row, PAYLOAD), stored, &same);
@@ -181,7 +213,10 @@ enum status receipt_keys_choose(struct db *db, struct request *r)
     if (!conf_recurs(r->endpoint, NULL) && !has_previous_id(r->endpoint))
         return ST_OK;
     wanted = jsonbuild_new_array(&events);
-    status = request_describe(r, add_event, &wanted);
+    if (may_have_outdated_id(r))
+        status = add_both_ids(r, &wanted);
+    else
+        status = request_describe(r, add_event, &wanted);
     if (status == ST_OK)
         status = buf_status(&events, ST_NOMEM);
     if (status == ST_OK && !jsonbuild_is_empty(wanted))

@@ -2,6 +2,8 @@
 
 MUTANTS = {
     1: (
+        ("a purged first payment holds back its renewals", [("src/provider/event/id_rules.c", "*match = ID_DIFFERENT;", "*match = ID_AMBIGUOUS;")],
+         ["upgrade/test_release48_gateways.py::PreviousIds::test_purged"]),
         ("a cut document is stored", [("src/provider/event/whole.c", "syntax == SYNTAX_OPEN ||", "false ||")],
          ["receive/test_cut_bodies.py::Rule::test_a_document_needs_its_end"]),
         ("decoded data that is too deep is rejected", [("src/provider/event/decoding.c", "m->depth = path_last(path, &m->last);", "m->depth = path_last(path, &m->last) - 1;")],
@@ -131,6 +133,8 @@ MUTANTS = {
          ["receive/test_bodies.py::Forms::test_unreadable"]),
     ),
     10: (
+        ("a notification that 1.6.0 spooled is not found under its current id", [("src/provider/event/id_rules.c", '"content") != 0', '"digest") != 0')],
+         ["upgrade/test_release48_gateways.py::PreviousIds::test_a_retry_overtakes_the_spool"]),
         ("a forward's header names are in lower case", [("src/provider/resign/resign.c", "header_name_spell(h->signatures, h->target->listed, name, lines);", "buf_text(lines, name);")],
          ["forward/test_original.py::Original::test_names_order_and_companions"]),
         ("a forward's headers lose their order", [("src/provider/resign/resign.c", 'reserve_names(h, text_at(original, "names"));', "reserve_names(h, NULL);")],

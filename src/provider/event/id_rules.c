@@ -167,6 +167,27 @@ enum status id_same_event(const struct scheme *scheme, const char *type, const c
     return status;
 }
 
+void id_of_content(const struct scheme *scheme, const char *type, const char *payload,
+                   struct buf *out)
+{
+    unsigned char digest[DIGEST_MAX];
+    struct buf content;
+    int i = 0;
+
+    while (i < SCHEME_PLACES && rule_inputs(scheme, &scheme->id[i], type) == 0)
+        i++;
+    if (i == SCHEME_PLACES || strcmp(scheme->id[i].where, "content") != 0)
+        return;
+    buf_init(&content, INT_MAX);
+    redelivery_content(scheme, payload, &content);
+    if (!buf_failed(&content) &&
+        digest_plain(DIGEST_SHA256, content.data, content.len, digest) == ST_OK)
+        encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), out);
+    else
+        buf_starve(out);
+    buf_release(&content);
+}
+
 /* Sets *changes if a retry may alter the payload. */
 static enum status changes_on_retry(const struct scheme *scheme, const char *payload, bool *changes)
 {
@@ -198,6 +219,8 @@ enum status id_match_purged(const struct scheme *scheme, const char *type, const
     buf_release(&members);
     if ((inputs & DIGEST) != 0 || id_named_request(scheme, type))
         *match = ID_SAME;
+    else if (scheme->gateway != NULL && scheme->retry_changes == NULL)
+        *match = ID_DIFFERENT; /* or a purged first payment would hold back all its renewals */
     else
         *match = other_digest && !changes ? ID_DIFFERENT : ID_AMBIGUOUS;
     return status;

@@ -63,16 +63,18 @@ enum status scheme_mac(const struct scheme_policy *policy, int n, const struct d
     return status;
 }
 
-static void encode_signature(const struct scheme_signing *s, const unsigned char *mac, size_t len,
-                             struct buf *out)
+static void encode_signature(const struct scheme_signing *s, const struct scheme_content *content,
+                             const unsigned char *mac, struct buf *out)
 {
+    const size_t len = digest_len(content->hash);
     const struct gateway *gateway = s->policy->scheme->gateway;
     const bool upper = s->upper || (gateway != NULL && gateway->upper);
     size_t at = out->len;
 
     if (gateway != NULL && gateway->url_safe) {
         encode_base64url(mac, len, out);
-        buf_text(out, len == digest_len(DIGEST_SHA256) ? "=" : ""); /* Redsys pads in version 1 */
+        if (gateway->padding != NULL)
+            buf_text(out, gateway->padding(&content->notification));
     } else {
         encode(s->policy->scheme->encoding, mac, len, out);
     }
@@ -101,7 +103,7 @@ static enum status sign_with(const struct scheme_signing *s, struct scheme_conte
         return status;
     mac[0] ^= s->forged;
     buf_text(lines, scheme->prefix);
-    encode_signature(s, mac, digest_len(content->hash), lines);
+    encode_signature(s, content, mac, lines);
     return ST_OK;
 }
 

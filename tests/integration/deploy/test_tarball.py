@@ -1,5 +1,6 @@
 """The archive of make dist, unpacked in the homes of other systems that have nothing but their C library."""
 import base64
+import json
 import os
 import re
 import subprocess
@@ -7,6 +8,7 @@ import tarfile
 import tempfile
 import unittest
 
+import gateways
 import guides
 import hook
 from host import APACHE, Cluster, Host, NAME, Names
@@ -85,6 +87,20 @@ class Archive(unittest.TestCase):
         self.assertEqual(set(versions), {"OpenSSL", "libpq", "libcurl", "libfcgi", "json-c"})
         with open(DIST + "/x86_64/home/bin/hookonce", "rb") as f:
             self.assertRegex(f.read(), b"OpenSSL %s \\d+ \\w+ 20" % versions["OpenSSL"].split("-")[0].encode())
+
+    def test_gateways(self) -> None:
+        """The bundled OpenSSL has every hash and cipher that a payment gateway uses."""
+        with open(hook.ROOT + "/tests/data/gateways.json") as f:
+            vectors = json.load(f)
+        with tempfile.TemporaryDirectory() as spool, tempfile.NamedTemporaryFile("w") as conf:
+            conf.write("database = host=%s dbname=none\nspool = %s\n" % (hook.NOWHERE, spool))
+            conf.writelines(gateways.section(name, secret) for name, secret in vectors["secrets"].items())
+            conf.flush()
+            for v in vectors["accepted"]:
+                body = v["body"].encode()
+                answer = hook.cgi({"HOOKONCE_CONF": conf.name}, hook.variables(body, path="/webhooks/" + v["provider"], **v["variables"]), body,
+                                  program=DIST + "/x86_64/home/public_html/cgi-bin/hookonce.fcgi")
+                self.assertEqual((answer.status, answer.word), (200, "spooled"), v)
 
     def test_unavailable_updates_fail_the_build(self):
         with tempfile.TemporaryDirectory() as directory:

@@ -13,6 +13,7 @@ from gateways import PAYMENTS, form, payment, sign
 VECTORS = json.loads(pathlib.Path(hook.ROOT, "tests/data/gateways.json").read_text())
 REPLIES = {"alipay": b"success", "ecpay": b"1|OK", "robokassa": b"OK1001"}
 REFUND = {"orderId": 77, "sessionId": "1001", "refundsUuid": "r1", "merchantId": 11, "amount": 4321, "currency": "PLN", "status": 0}
+ID_HAS_UNSIGNED_FIELDS = ("liqpay", "midtrans", "redsys", "robokassa", "skrill")
 OTHER_STATUS = {"alipay": {"trade_status": "TRADE_CLOSED"}, "ecpay": {"RtnCode": "2"}, "liqpay": {"status": "wait_secure"},
                 "midtrans": {"transaction_status": "refund"}, "payfast": {"payment_status": "PENDING"}, "payu": {"status": "PENDING"},
                 "redsys": {"Ds_Response": "0190"}, "skrill": {"status": "-3"}}
@@ -20,6 +21,14 @@ OTHER_STATUS = {"alipay": {"trade_status": "TRADE_CLOSED"}, "ecpay": {"RtnCode":
 
 def fields_of(body):
     return dict(urllib.parse.parse_qsl(body.decode(), keep_blank_values=True))
+
+
+def with_other_amount(body: bytes) -> bytes:
+    fields = fields_of(body)
+    for field in {"data", "Ds_MerchantParameters"} & set(fields):
+        data = base64.urlsafe_b64decode(fields[field] + "==").replace(b"4321", b"4322")
+        return form({**fields, field: base64.b64encode(data)})[1]
+    return body.replace(b"4321", b"4322")
 
 
 class Gateways(hook.Case):
@@ -39,6 +48,7 @@ class Gateways(hook.Case):
         for v in VECTORS["accepted"]:
             with self.subTest(v):
                 self.assertAnswer(self.notify(v["provider"], v["variables"], v["body"].encode()), 200, "ignored")
+            self.assertRejected(v["provider"], (v["variables"], with_other_amount(v["body"].encode())), "signature_mismatch")
         self.assertCountEqual(self.db.sql("SELECT provider, event_id, event_type FROM webhook_inbox"),
                               [(v["provider"], v["id"], v["type"]) for v in VECTORS["accepted"]])
         self.assertEqual(self.db.count("webhook_reviews"), 0)
@@ -52,10 +62,12 @@ class Gateways(hook.Case):
         for name in PAYMENTS:
             v = [v for v in VECTORS["accepted"] if v["provider"] == name][-1]
             with self.subTest(name):
-                self.assertAnswer(self.notify(name, {**v["variables"], "QUERY_STRING": "token=a%2Fb&for=" + name}, v["body"].encode()), 200)
+                variables = {**v["variables"], "QUERY_STRING": "token=a%2Fb&for=" + name, "HTTP_REFERER": "https://gateway.example"}
+                self.assertAnswer(self.notify(name, variables, v["body"].encode()), 200)
                 self.drain_queue(code=None)
                 got = next(got for got in shop.requests if got.path.endswith("?token=a%2Fb&for=" + name))
                 self.assertEqual(got.body, v["body"].encode())
+                self.assertEqual(got.headers.get("referer"), "https://gateway.example" if name == "payfast" else None)
                 for header in "openpayu-signature", "x-openpayu-signature":
                     self.assertEqual(got.headers.get(header), v["variables"].get("HTTP_OPENPAYU_SIGNATURE"))
         self.assertCountEqual([sink for sink, in self.db.sql("SELECT sink FROM hookonce_queue")], REPLIES)
@@ -77,16 +89,33 @@ class Gateways(hook.Case):
                 self.assertEqual(self.notify(name, *sign(name, fields)).word, word, fields)
         self.assertEqual(self.db.count("webhook_reviews"), 0)
 
+    def test_similar_notifications_are_two_events(self) -> None:
+        self.start()
+        for word in "ignored", "duplicate":
+            for name in PAYMENTS:
+                for changes in gateways.SIMILAR[name]:
+                    self.assertEqual(self.notify(name, *sign(name, payment(name, **changes))).word, word, (name, changes))
+        self.assertEqual(self.db.count("webhook_variants"), 0)
+
+    def test_a_sample_has_the_signature_of_its_version(self) -> None:
+        shop = receiver.Receiver()
+        self.addCleanup(shop.close)
+        self.start()
+        for name, kind, change, field, shape in (
+                ("liqpay", "success", "data.version=3", "signature", "[^=]{27}="), ("liqpay", "success", "data.version=7", "signature", "[^=]{43}="),
+                ("redsys", "0000", "Ds_SignatureVersion=HMAC_SHA256_V1", "Ds_Signature", "[^=]{43}="),
+                ("redsys", "0000", "Ds_SignatureVersion=HMAC_SHA512_V1", "Ds_Signature", "[^=]{86}=="),
+                ("redsys", "0000", "Ds_SignatureVersion=HMAC_SHA512_V2", "Ds_Signature", "[^=]{86}")):
+            self.hookonce("trigger", name, kind, "--set", change, "--url", shop.url, code=None)
+            body = shop.requests[-1].body
+            self.assertRegex(fields_of(body)[field], "^%s$" % shape)
+            self.assertAnswer(self.notify(name, gateways.FORM, body), 200, "ignored")
+
     @hook.long
     def test_forgeries(self):
         self.start()
         for name in PAYMENTS:
             variables, body = sign(name, payment(name))
-            altered = body.replace(b"4321", b"4322")
-            for field in {"data", "Ds_MerchantParameters"} & set(fields_of(body)):
-                data = base64.urlsafe_b64decode(fields_of(body)[field]).replace(b"4321", b"4322")
-                altered = form({**fields_of(body), field: base64.b64encode(data)})[1]
-            self.assertRejected(name, (variables, altered), "signature_mismatch")
             self.assertRejected(name, sign(name, payment(name), gateways.secret_of(name, "another")), "signature_mismatch")
             if variables is gateways.FORM:
                 self.assertEqual(self.notify(name, {}, json.dumps(fields_of(body)).encode()).status, 400)
@@ -117,6 +146,12 @@ class Gateways(hook.Case):
                 ("skrill", payment("skrill", mb_amount="", mb_currency="", status="")),
                 ("skrill", payment("skrill", mb_amount="\x80\0\0" "4321")), ("skrill", payment("skrill", mb_currency="EUR-", status="2"))):
             self.assertRejected(name, sign(name, fields))
+        self.assertRejected("liqpay", sign("liqpay", {"version": 7, "action": "pay", "order_id": "1001", "amount": 4321}, algorithm="sha3_256"))
+        self.assertRejected("redsys", sign("redsys", {"DS_MERCHANT_ORDER": "1001", "DS_MERCHANT_AMOUNT": "4321"}, version="HMAC_SHA512_V1"))
+        checkout = {"MerchantLogin": "shop", "OutSum": "4321", "InvId": "1001", "shpuser": "7",
+                    "SignatureValue": gateways.digest("md5", "shop:4321:1001:%s:shpuser=7" % gateways.secret_of("robokassa"))}
+        self.assertRejected("robokassa", form(checkout), "signature_mismatch")
+        self.assertRejected("robokassa", form({**checkout, "OutSum": "shop:4321"}))
         variables, body = gateways.payu_text(gateways.secret_of("payu"), "description=Coffee&totalAmount=4321&", "SHA-256")
         self.assertRejected("payu", ({**variables, **gateways.FORM}, body), "not_json")
         self.assertEqual(self.db.count("webhook_inbox"), 0)
@@ -135,8 +170,12 @@ class Gateways(hook.Case):
 
     @hook.long
     def test_mutated_vectors(self):
-        """No mutation crashes the responder, or makes a new event. Midtrans does not sign its whole id."""
+        """No mutation crashes the responder, or makes an event with new signed values."""
         self.test_vectors()
+        signed = """SELECT DISTINCT provider, key, value FROM webhook_inbox, jsonb_each(payload)
+                     WHERE key ~* '^(data|Ds_MerchantParameters|order_id|status_code|gross_amount|OutSum|InvId|shp.*)$'
+                        OR provider = 'skrill' AND key IN ('merchant_id', 'transaction_id', 'mb_amount', 'mb_currency', 'status')"""
+        before = self.db.sql(signed)
         chance = random.Random(1)
         pieces = [b"", b"&", b"=", b"%", b"%00", b"\0", b'"', b"\\", b"{", b"[", b",", b":", b"+", b"-", b"9", b"\xff", b"&a=" * 1001]
         for _ in range(3000):
@@ -147,8 +186,9 @@ class Gateways(hook.Case):
                 body[at:at + chance.choice((0, 1, 1, 8))] = chance.choice(pieces)
             answer = self.notify(v["provider"], v["variables"], bytes(body))
             self.assertIn(answer.status, (200, 400), body)
-            if answer.status == 200 and v["provider"] != "midtrans":
+            if answer.status == 200 and v["provider"] not in ID_HAS_UNSIGNED_FIELDS:
                 self.assertEqual(answer.word, "duplicate", body)
+        self.assertCountEqual(self.db.sql(signed), before)
 
     def test_configuration(self):
         for section, error in ((gateways.section("ecpay", "KeyAlone"), "HASHKEY:HASHIV"),
@@ -162,6 +202,9 @@ class Gateways(hook.Case):
         """setup prints the same text."""
         for name in "ecpay", "liqpay", "midtrans", "payfast", "redsys", "skrill":
             self.assertRegex(" ".join(self.hookonce("providers", name).stdout.split()), "Setup: .*signed result.* Expects:")
+
+    def test_przelewy24_asks_for_success_text(self) -> None:
+        self.assertRegex(" ".join(self.hookonce("providers", "przelewy24").stdout.split()), "Setup: .*success_text.*transaction/verify.* Expects:")
 
     def test_commands_say_what_they_cannot_sign(self):
         self.write_conf(gateways.section("skrill"))

@@ -46,9 +46,9 @@ def ecpay(secret, fields):
     return form({**fields, "CheckMacValue": digest("sha256", urlencode(text, "!*()").lower()).upper()})
 
 
-def liqpay(secret, fields):
+def liqpay(secret, fields, algorithm="sha1"):
     data = presets.b64(json.dumps(fields, ensure_ascii=False).encode())
-    return form({"signature": presets.b64(bytes.fromhex(digest("sha1", secret + data + secret))), "data": data})
+    return form({"signature": presets.b64(bytes.fromhex(digest(algorithm, secret + data + secret))), "data": data})
 
 
 def midtrans(secret, fields):
@@ -82,13 +82,14 @@ def redsys(secret, fields, version="HMAC_SHA256_V1"):
         sign = base64.urlsafe_b64encode(hmac.digest(key, data, "sha256"))
     else:
         key = openssl(order, "enc", "-aes-128-cbc", "-K", secret[:16].ljust(16, "0").encode().hex(), "-iv", "00" * 16)
-        data = data.rstrip(b"=")
-        sign = base64.urlsafe_b64encode(hmac.digest(base64.b64encode(key), data, "sha512")).rstrip(b"=")
+        omitted = b"=" if version == "HMAC_SHA512_V2" else b""
+        data = data.rstrip(omitted)
+        sign = base64.urlsafe_b64encode(hmac.digest(base64.b64encode(key), data, "sha512")).rstrip(omitted)
     return form({"Ds_SignatureVersion": version, "Ds_MerchantParameters": data, "Ds_Signature": sign})
 
 
 def robokassa(secret, fields):
-    own = [pair for pair in pairs(fields) if pair.lower().startswith("shp_")]
+    own = [pair for pair in pairs(fields) if pair.lower().startswith("shp")]
     return form({**fields, "SignatureValue": digest("md5", ":".join([fields["OutSum"], fields["InvId"], secret, *own])).upper()})
 
 
@@ -113,6 +114,20 @@ PAYMENTS = {
     "skrill": {"merchant_id": "11", "transaction_id": "{tag}", "mb_amount": "4321", "mb_currency": "EUR", "status": "2", "note": "{text}"},
 }
 
+# The changes to that payment that make two different notifications about one order, with one status.
+SIMILAR = {
+    "alipay": ({}, {"notify_id": "1002", "refund_fee": "10.00"}),
+    "ecpay": ({"TradeNo": None, "TotalSuccessTimes": "2"}, {"TradeNo": None, "TotalSuccessTimes": "3"}),
+    "liqpay": ({"status": "subscribed"}, {"status": "subscribed", "amount": 5000}),
+    "midtrans": ({"transaction_status": "refund", "refunds": [{}]}, {"transaction_status": "refund", "refunds": [{"bank_confirmed_at": "2026-01-02"}]}),
+    "payfast": ({"token": "t1"}, {"token": "t1", "pf_payment_id": "1002"}),
+    "payu": ({"status": "PENDING", "payMethod": {"type": "PBL"}}, {"status": "PENDING", "payMethod": {"type": "CARD_TOKEN"}}),
+    "przelewy24": ({}, {"orderId": 78}),
+    "redsys": ({"Ds_TransactionType": "6", "Ds_Date": "01/01/2026"}, {"Ds_TransactionType": "6", "Ds_Date": "01/02/2026"}),
+    "robokassa": ({"IsTest": "1"}, {}),
+    "skrill": ({"mb_transaction_id": "2001"}, {"mb_transaction_id": "2002"}),
+}
+
 
 def secret_of(name, which="its own"):
     if name == "alipay":
@@ -125,7 +140,9 @@ def section(name, secret=None):
 
 
 def payment(name, tag="1001", text="Coffee", **changes):
-    return {**{field: {"{tag}": tag, "{text}": text}.get(value, value) for field, value in PAYMENTS[name].items()}, **changes}
+    """A change to None removes the field."""
+    fields = {**{field: {"{tag}": tag, "{text}": text}.get(value, value) for field, value in PAYMENTS[name].items()}, **changes}
+    return {field: value for field, value in fields.items() if value is not None}
 
 
 def sign(name, fields, secret=None, **options):

@@ -121,6 +121,8 @@ Test(digest, other_hashes)
          "a9993e364706816aba3e25717850c26c9cd0d89d"},
         {DIGEST_SHA256, "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843",
          "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"},
+        {DIGEST_SHA3_256, "c7d4072e788877ae3596bbb0da73b887c9171f93095b294ae857fbe2645e1ba5",
+         "3a985da74fe225b2045c172d6bd390bd855f086e3e9d525b46bfe24511431532"},
         {DIGEST_SHA512,
          "164b7a7bfcf819e2e395fbe73b56e0a387bd64222e831fd610270cd7ea250554"
          "9758bf75c05a994a6d034f65f8f0e6fdcaeab1a34d4a6b4b636e070a38bce737",
@@ -140,5 +142,5 @@ Test(digest, other_hashes)
         cr_expect_str_eq(hex_of(out, len), cases[i].plain);
     }
     cr_expect_str_eq(digest_name(DIGEST_SHA1), "sha1");
-    cr_expect_null(digest_name(DIGEST_SHA384 + 1));
+    cr_expect_null(digest_name(DIGEST_SHA3_256 + 1));
 }

@@ -1,0 +1,98 @@
+"""Guarantees 1 and 10 for the gateways whose ids were coarser in release 1.6.0: a retry of what that release has received is a
+duplicate, and a later notification with the same previous id is forwarded."""
+import shutil
+import tempfile
+
+import gateways
+import hook
+import receiver
+import releases
+
+NAMES = ("liqpay", "midtrans", "payu", "redsys", "robokassa", "skrill")
+FIRST, LATER = 0, 1
+
+
+class PreviousIds(hook.Case):
+    """The current responder stands in for the release, with each preset's previous_id as its id."""
+    old = releases.NEW
+
+    def old_keys(self, name: str) -> str:
+        self.write_conf(gateways.section(name))
+        lines = [line for line in self.hookonce("config").stdout.splitlines(True) if line.startswith("previous_id")]
+        return "".join(line + line.removeprefix("previous_") for line in lines)
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.shop = receiver.Receiver()
+        self.addCleanup(self.shop.close)
+        self.spool = tempfile.mkdtemp(prefix="spool", dir="/var/tmp")
+        self.addCleanup(shutil.rmtree, self.spool)
+
+    def configure(self, old: bool = False, spool: bool = False, **options: str) -> None:
+        sections = ["%s%sforward = %s\nsuccess_text = *" % (gateways.section(name), self.old_keys(name) if old else "", self.shop.url) for name in NAMES]
+        self.write_conf("spool = " + self.spool if spool else "", *sections, **options)
+
+    def requests(self, which: int) -> list[tuple[dict[str, str], bytes]]:
+        signed = {name: gateways.sign(name, gateways.payment(name, text='Żółć "/\\', **gateways.SIMILAR[name][which])) for name in NAMES}
+        return [(hook.variables(body, path="/webhooks/" + name, **variables), body) for name, (variables, body) in signed.items()]
+
+    def notify_old(self, which: int, word: str) -> None:
+        self.configure(old=True, **({"spool": True, "database": "host=%s dbname=none" % hook.NOWHERE} if word == "spooled" else {}))
+        for request in self.requests(which):
+            self.assertAnswer(hook.cgi(self.env, *request, program=self.old.responder), 200, word)
+
+    def notify(self, which: int, word: str) -> None:
+        """The responder finds all requests waiting, so it tries a batch. It does not replay the spool."""
+        self.configure()
+        self.assertEqual([answer.word for answer in self.responder().answers(self.requests(which))], [word] * len(NAMES))
+
+    def drain(self) -> None:
+        self.configure(spool=True)
+        self.drain_queue()
+
+    def check(self, later: str = "accepted") -> None:
+        self.notify(FIRST, "duplicate")
+        self.notify(LATER, later)
+        self.notify(LATER, "duplicate")
+        self.drain()
+        self.assertCountEqual([got.body for got in self.shop.requests], [body for _, body in self.requests(FIRST) + self.requests(LATER)])
+        self.assertEqual(self.db.counts("webhook_variants", "webhook_reviews"), [0, 0])
+
+    def test_stored(self) -> None:
+        self.notify_old(FIRST, "accepted")
+        self.check()
+
+    def test_purged(self) -> None:
+        self.notify_old(FIRST, "accepted")
+        self.drain()
+        self.db.sql("UPDATE webhook_inbox SET received_at = received_at - interval '40 days', processed_at = processed_at - interval '40 days'")
+        self.hookonce("purge", "--payload", "30d")
+        self.assertEqual(self.db.sql("SELECT DISTINCT payload FROM webhook_inbox"), [("{}",)])
+        self.check()
+
+    def test_spooled(self) -> None:
+        """The first notification keeps its id, and with it the key of its forward."""
+        self.notify_old(FIRST, "spooled")
+        self.notify_old(LATER, "spooled")
+        self.drain()
+        self.assertIn(("11:1001:4321:EUR:2",), self.db.sql("SELECT event_id FROM webhook_inbox"))
+        self.check(later="duplicate")
+
+    def test_a_retry_overtakes_the_spool(self) -> None:
+        self.notify_old(FIRST, "spooled")
+        self.notify(FIRST, "accepted")
+        self.drain()
+        self.assertEqual(self.db.sql("SELECT deliveries FROM webhook_inbox"), [("2",)] * len(NAMES))
+        self.check()
+
+
+@hook.slow
+class Released(PreviousIds):
+    def old_keys(self, name: str) -> str:
+        return ""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.old = releases.released("v48")
+        if isinstance(self.old, str):
+            self.skipTest(self.old)
