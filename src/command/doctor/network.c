@@ -108,15 +108,25 @@ static void report_response(struct doctor *d, struct web_response *response, enu
                       text);
 }
 
-/* A signed event must not reach an application, which may have the same secret. */
-static bool hookonce_responds(struct doctor *d, const char *url)
+/* A signed event must not reach an application, which may have the same secret. A web server may
+ * replace hookonce's rejection with an error page, so its status alone proves nothing either way.
+ */
+static bool hookonce_responds(struct doctor *d, const struct conf_endpoint *e, const char *url)
 {
     struct web_response response;
     enum status status = reach_check(url, NULL, "", &response);
     const char *foreign = server_error_of_check(&response);
     bool responds = status == ST_OK && foreign == NULL;
 
-    if (!responds)
+    if (!responds && status == ST_OK &&
+        response.code == status_http_to(ST_SIG_MISSING, e->wants_401))
+        doctor_report(d, DOCTOR_NOTE, "address",
+                      "not tested: an unsigned request got the expected status %d, but not "
+                      "hookonce's text, so no signed event was sent. Either the site shows its own "
+                      "error pages, which is harmless, or this URL leads to an application or a "
+                      "login: send a test event from the provider to find out",
+                      response.code);
+    else if (!responds)
         report_response(d, &response, status, foreign, "", 0);
     buf_release(&response.body);
     return responds;
@@ -189,7 +199,7 @@ static void check_endpoint_url(struct doctor *d, const struct conf *conf, const 
     else if (e->wrong != NULL)
         doctor_report(d, DOCTOR_NOTE, "address", "cannot sign a test event for endpoint %s",
                       e->name);
-    else if (hookonce_responds(d, url))
+    else if (hookonce_responds(d, e, url))
         test_endpoint(d, e, url);
     if (e != NULL && e->wrong == NULL && e->policy.scheme->jwt.on &&
         scheme_fetches_keys(&e->policy))

@@ -105,6 +105,14 @@ class RouteUrl(hook.Case):
         self.assertRegex(self.hookonce("doctor", other, code=1).stdout, "FAILED +address +200, but not from hookonce")
         self.assertEqual([request.headers["Stripe-Signature"] for request in self.at_shop], [None] * 5)
 
+    def test_doctor_behind_error_pages(self):
+        self.target = None
+        for key, status, line in ("", 400, "note +address +not tested"), ("", 401, "FAILED +address"), ("wants_401 = on", 401, "note +address +not tested"):
+            self.write_conf(hook.ENDPOINT, key)
+            self.shop_response = status, {}, b"<h1>Sorry</h1>"
+            self.assertRegex(self.hookonce("doctor", self.url.partition("/index")[0] + hook.PATH, code=None).stdout, line)
+        self.assertEqual([request.headers["Stripe-Signature"] for request in self.at_shop], [None] * 3)
+
     @hook.long
     def test_selftest_and_trigger_with_the_rule(self):
         self.assertEqual(self.hookonce("selftest", self.url).stderr, "")
