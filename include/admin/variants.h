@@ -54,7 +54,7 @@ struct variant_text {
     bool applicable;  /* it may be a separate event, and has not been applied */
 };
 
-/* Calls visit for each variant in the result of variants_json_sql. values: the text has the values
+/* Calls visit for each variant in the column TIMELINE_VARIANTS. values: the text has the values
  * that differ, which may be personal data; else only their paths. */
 void variants_each(const char *json, bool values,
                    void (*visit)(void *self, const struct variant_text *variant), void *self);

@@ -5,7 +5,6 @@
 #include "admin/states.h"
 #include "admin/timeline.sql.h"
 #include "admin/variants.h"
-#include "admin/variants.sql.h"
 #include "common/text.h"
 
 #include <json-c/json_object.h>
@@ -45,7 +44,7 @@ static const struct view_column columns[] = {
     [TIMELINE_STEPS] = {timeline_steps_sql, "story", "timeline", VIEW_JSON},
     [TIMELINE_PAYLOAD] = {"jsonb_pretty(payload)", "payload", "payload", VIEW_TEXT},
     [TIMELINE_REQUEST] = {":shown_request", "request", "request", VIEW_JSON},
-    [TIMELINE_VARIANTS] = {variants_json_sql, "variants", "variants", VIEW_JSON},
+    [TIMELINE_VARIANTS] = {timeline_variants_sql, "variants", "variants", VIEW_JSON},
     [TIMELINE_SKIPPED] = {timeline_skipped_sql, "skipped_forwards", NULL, VIEW_NUMBER},
     [TIMELINE_REDACTED] = {":receipt_purged::text", "redacted", NULL, VIEW_JSON},
     {"payload", "event", NULL, VIEW_JSON},

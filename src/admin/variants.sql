@@ -57,16 +57,6 @@ END $$
                                             'variant', variant::text) ORDER BY path), '[]')
    FROM (SELECT * FROM pair WHERE nested IS NOT TRUE LIMIT 1000) AS leaves)
 
--- name: variants_json
--- A column: the variants of the receipt i with their differences, as a JSON array.
-(SELECT coalesce(json_agg(json_build_object(
-          'id', v.id, 'event_type', v.event_type, 'kind', v.kind, 'state', :variant_state,
-          'received', to_char(v.received_at AT TIME ZONE 'UTC', :iso_time_format),
-          'deliveries', v.deliveries, 'applied_as', v.applied_as, 'lossy', v.lossy,
-          'request', :shown_request, 'event', v.payload, 'differences', :variant_differences) ORDER BY v.id), '[]')
-   FROM webhook_variants AS v
-  WHERE (v.provider, v.endpoint, v.event_id) = (i.provider, i.endpoint, i.event_id))
-
 -- name: variants_from
 -- with: $endpoint
 -- The FROM clause of a list.

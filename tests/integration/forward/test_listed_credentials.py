@@ -1,4 +1,4 @@
-"""Guarantee 11: a forward keeps the credentials that context lists, and nothing shows them."""
+"""Guarantee 11: a forward keeps the credentials that context lists, and no view for people shows them."""
 import json
 import pathlib
 import re
@@ -47,18 +47,22 @@ class Listed(Program):
             self.app.answer = lambda request: (status, {}, echo)
             self.db.set_deliveries("available_at = now()")
             shown += self.drain_queue().stderr, self.hookonce("causes").stdout
-        for command in ("show evt_1", "show evt_1 --json", "export --payloads", "export --payloads --format csv", "variants --json", "rejected --json",
+        for command in ("show evt_1", "export --payloads", "export --payloads --format csv", "variants --json", "rejected --json",
                         "forward list --state delivered --json", "send --event evt_1 --url %s/other" % self.app.url):
             run = self.hookonce(*command.split())
             shown += run.stdout, run.stderr
         shown += self.do(deed="payload", id="evt_1").texts + self.page("rejected").texts
         self.assertEqual([text for text in shown if "hidd" in text], [])
-        request = self.shown_request("evt_1")
-        self.assertEqual(request["original"]["query"], re.sub("hidd[^&]*", "********", QUERY))
-        self.assertEqual(request["query"], {"route": "pay/notify", "flag": "", **dict.fromkeys(("token", "Secure_Key", "key", "sig"), "********")})
-        self.assertEqual(request["headers"], {name.lower(): "********" for name in HEADERS})
+        receipt, = json.loads(self.hookonce("show", "evt_1", "--json").stdout)
+        self.assertNotRegex(json.dumps(receipt), "hidd(?!en[467])")  # a handler gets these three too
+        request = receipt["request"]
+        self.assertEqual(receipt["variants"][0]["request"]["query"], request["query"])
+        self.assertEqual(request["original"]["query"], re.sub("hidd(?!en4)[^&]*", "********", QUERY))
+        self.assertEqual(request["query"], {"route": "pay/notify", "flag": "", "key": "hidden4", **dict.fromkeys(("token", "Secure_Key", "sig"), "********")})
+        self.assertEqual(request["headers"], {"openpayu-signature": "********", "x-session-id": "hidden6", "x-caller": "Bearer hidden7"})
 
-    def test_masked_without_a_forward_and_in_older_receipts(self):
+    def test_the_context_is_masked_only_for_people(self):
+        """Without a forward, in a receipt of release 1.5.0, and with a forward."""
         markers = pathlib.Path(hook.ROOT, "src/provider/event/sensitive.c").read_text()
         names = re.findall(r'{"(.*)", \w+, SENSITIVE_MAYBE}', markers) + ["Order_Key"]
         query = "shop=1&keyword=2&" + "&".join(name + "=hidden" for name in names) + "&%6Bey=hidden"
@@ -69,12 +73,14 @@ class Listed(Program):
         self.forward_with(context)
         self.assertAnswer(self.cgi(event("evt_2"), headers=headers, QUERY_STRING=query), 200)
         self.db.sql("UPDATE webhook_inbox SET request = request #- '{original,masked}'")
-        for event_id in "evt_1", "evt_2":
+        self.assertAnswer(self.cgi(event("evt_3"), headers=headers, QUERY_STRING=query), 200)
+        self.assertIn("x-event-key: order.paid", self.hookonce("show", "evt_1").stdout)
+        for event_id in "evt_1", "evt_2", "evt_3":
             request = self.shown_request(event_id)
-            self.assertNotIn("hidd", json.dumps(request) + self.hookonce("show", event_id).stdout)
-            self.assertEqual(request["query"], {"shop": "1", "keyword": "2", **dict.fromkeys(names, "********")})
-            self.assertEqual(request["headers"]["x-event-key"], "order.paid")
-        self.assertEqual(request["original"]["query"], query.replace("hidden", "********"))
+            self.assertNotIn("hidd", "".join(self.do(deed="payload", id=event_id).texts) + self.hookonce("show", event_id).stdout)
+            self.assertEqual(request["query"], {"shop": "1", "keyword": "2", **dict.fromkeys(names, "hidden"), "key": ["hidden"] * 2})
+            self.assertEqual(request["headers"], {name.lower(): value for name, value in headers.items()})
+        self.assertEqual(request["original"]["query"], query)
 
     def test_a_handler_gets_no_credential_of_the_forward(self):
         self.forward_with("context = query:* query:key header:OpenPayu-Signature")
