@@ -2,9 +2,10 @@
  * Compares the provider's list with the receipts. Missing events go through respond.h like any
  * request, oldest first; if a request arrives at the same moment, the receipt's key decides.
  * GitHub is asked to redeliver. An event is left alone if another endpoint or program may have
- * handled it; the run then has a shortfall, as for anything else that it cannot cover, and opens a
- * review. A run that is stopped half-way has lost nothing. A provider is a row in reconcile.c,
- * and either a row in list_table.c or a function (reconcile_NAME.c). */
+ * handled it, or the route may have had it directly; the run then has a shortfall, as for anything
+ * else that it cannot cover, and opens a review. A run that is stopped half-way has lost nothing. A
+ * provider is a row in reconcile.c, and either a row in list_table.c or a function
+ * (reconcile_NAME.c). */
 #ifndef HOOKONCE_RECONCILE_H
 #define HOOKONCE_RECONCILE_H
 
@@ -24,6 +25,14 @@
 
 struct subscriptions;        /* types that the provider sends to the endpoint */
 struct reconcile_seen_types; /* types that the endpoint has received */
+
+/* What tells whether the endpoint's route may have had an event directly. */
+struct route_history {
+    int64_t last_arrival;                  /* when the provider last delivered a new event */
+    int64_t reviewed_from, reviewed_until; /* of the events left to an operator; 0: none */
+    bool resolved;                         /* the operator has decided not to send those */
+    bool needs_operator; /* a later arrival does not release what this run holds back */
+};
 
 struct reconcile {
     /* Set by the caller. */
@@ -62,25 +71,32 @@ struct reconcile {
     bool was_covered;           /* an earlier run was complete */
     bool unlisted;              /* the provider's list omits events of the endpoint */
     int64_t unhandled;          /* missing events without a handler */
-    int64_t ambiguous;          /* ambiguous events that no operator has dismissed */
+    int64_t ambiguous;          /* events left out that no operator has dismissed */
     bool unused;                /* the endpoint has no receipt, and the user chose no period */
     struct buf ambiguous_types; /* the ambiguous events, by type */
+    struct buf held_types;      /* likewise, those that the route may have had directly */
     struct buf subjects;        /* of the shortfalls, one per line */
     const char *account;    /* the connected account whose lists are read; NULL: api_key's own */
     char usual_version[64]; /* API version of the webhooks; "": not read yet, "-": no check */
     struct web *web;
     struct responder *responder;
     struct subscriptions *subscriptions; /* NULL: the endpoint gets all that the provider lists */
+    struct subscriptions *webhooks;      /* all of the account's; NULL like subscriptions */
+    bool lacks_webhook;                  /* they were all read, and none matches the endpoint */
+    struct route_history route;
     struct reconcile_seen_types *seen_types; /* NULL until needed */
 };
 
 /* Finds the missing events and delivers them. ST_USAGE: the provider is not supported. ST_CONF:
- * api_key or api is missing or wrong. ST_REFUSED: the provider rejects a request or does not
- * respond. ST_DB_*. r->error says why. */
+ * api_key or api is missing or wrong, or the endpoint has the front and since_given is false.
+ * ST_REFUSED: the provider rejects a request or does not respond. ST_DB_*. r->error says why. */
 enum status reconcile(struct reconcile *r) MUST_CHECK;
 
 /* Returns whether the endpoint's provider is supported, that is, has an API that lists events. */
 bool reconcile_supports(const struct conf_endpoint *endpoint) MUST_CHECK;
+
+/* Returns whether the endpoint forwards to a URL, which the provider could also call directly. */
+bool reconcile_has_route(const struct conf_endpoint *endpoint) MUST_CHECK;
 
 /* Checks api and api_key without a request. true also for an unsupported provider. */
 bool reconcile_configured(const struct conf_endpoint *endpoint,

@@ -280,7 +280,7 @@ const struct cmd cmd_reconcile = {
     .text = "Lists the provider's events with the endpoint's api_key, and recovers the\n"
             "missing ones, oldest first. Safe under live traffic and to interrupt. Without\n"
             "--since, goes back 3 days or to the start of a longer gap, but not before the\n"
-            "endpoint's first receipt.\n"
+            "endpoint's first receipt, and holds back what the route may have had directly.\n"
             "For a directory of sites, ENDPOINT defaults to all that have an api_key.\n"
             "Supports " RECONCILE_PROVIDERS ".",
     .options = options,

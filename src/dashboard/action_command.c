@@ -4,6 +4,7 @@
 #include "child.h"
 #include "html.h"
 #include "origin.h"
+#include "reconcile/reconcile.h"
 #include "ui.h"
 
 #include <stdlib.h>
@@ -85,10 +86,40 @@ enum status action_variant(struct page *p, const struct action *action UNUSED, c
     return run_child(p, &cmd_variants, &child, (const char *[]){"--note", NULL}, id);
 }
 
+/* --since overrides reconcile's protection of the route, and a finding's button supplies it unseen.
+ * So it needs a confirmation, whose form this begins. */
+static bool fetch_confirmed(struct page *p, const char *name)
+{
+    const struct conf_endpoint *endpoint = conf_endpoint(p->conf, name);
+    const char *since = fields_get(&p->form, "since");
+
+    if (since == NULL || endpoint == NULL || endpoint->wrong != NULL ||
+        !reconcile_has_route(endpoint) || fields_get(&p->form, "yes") != NULL)
+        return true;
+    action_report(
+        p, false,
+        "If you confirm, the selected events since %s that the inbox lacks are sent to the application. An event that its route has had directly is then applied twice. %s",
+        since,
+        endpoint->rule == RULE_FRONT
+            ? "The front has passed to the route whatever hookonce did not take."
+            : "Confirm only if the webhook has led to hookonce all that time.");
+    if (p->unconfirmed++ == 0) {
+        page_form(p, "");
+        page_hidden(p, "since", since);
+        page_hidden(p, "until", fields_get(&p->form, "until"));
+        page_hidden(p, "type", fields_get(&p->form, "type"));
+        page_hidden(p, "yes", "1");
+    }
+    return false;
+}
+
 enum status action_reconcile(struct page *p, const struct action *action UNUSED,
                              const char *endpoint)
 {
-    return run_command(p, &cmd_reconcile, (const char *[]){"--since", "--type", NULL}, endpoint);
+    if (!fetch_confirmed(p, endpoint))
+        return ST_OK;
+    return run_command(p, &cmd_reconcile, (const char *[]){"--since", "--until", "--type", NULL},
+                       endpoint);
 }
 
 enum status action_run_replay(struct page *p, const char *sink, const char *since,

@@ -61,6 +61,7 @@ static void add_fetch_form(struct page *p, const char *name)
     page_hidden(p, "id", name);
     buf_text(&p->html,
              "<label>since<input name=\"since\" size=\"10\" placeholder=\"7d, yesterday\"></label>"
+             "<label>until<input name=\"until\" size=\"10\" placeholder=\"optional\"></label>"
              "<label>type<input name=\"type\" size=\"10\" placeholder=\"optional\"></label>");
     page_button(p, "ask", "Fetch", false);
     buf_text(&p->html, "</form>");

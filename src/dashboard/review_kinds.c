@@ -52,8 +52,7 @@ static const struct review_kind kinds[] = {
      CHOICES_RESOLVE},
     {RECONCILE_REVIEW, "Missed events may remain",
      "A run that fetched missed events could not cover everything; the detail says why. Correct "
-     "that and fetch again on the endpoint's page, which closes the review. If you have compared "
-     "the period with the provider by hand, resolve it.",
+     "that and fetch again on the endpoint's page, which closes the review. If the application has had the events directly, or you have compared the period with the provider by hand, resolve it instead.",
      CHOICES_RESOLVE},
     {"sink_paused", "Sending paused",
      "An operator paused this destination. Its messages and forwards wait until it is resumed.",

@@ -59,8 +59,7 @@ static enum status match_webhook(struct reconcile *r, const char *id, const char
     char url[4096];
 
     list_text(list_find(item, w->url), url, sizeof(url));
-    url[strcspn(url, "?#")] = '\0';
-    *match = conf_url_reaches(r->conf, url, r->endpoint) ? MATCH_URL : MATCH_NONE;
+    *match = reconcile_leads_here(r, url) ? MATCH_URL : MATCH_NONE;
     match_secret(r, item, match);
     return w->detail_path == NULL ? ST_OK : match_detail(r, id, match);
 }
@@ -84,19 +83,25 @@ static struct json_object *read_types(const struct list_webhooks *w, const char 
     return types;
 }
 
-static enum status keep_webhook(struct reconcile *r, const char *item)
+static enum status keep_webhook(struct reconcile *r, const char *item, bool matches)
 {
     const struct list_webhooks *w = &r->provider->list->webhooks;
-    struct subscription d = {.types = read_types(w, item)};
-    char text[64];
+    struct subscription d = {.matches = matches, .types = read_types(w, item)};
+    const char *enabled = list_find(item, w->enabled);
+    char url[4096], text[64];
     enum status status;
 
+    list_text(list_find(item, w->url), url, sizeof(url));
+    d.leads_here = matches && reconcile_leads_here(r, url);
+    d.at_route = reconcile_is_route_url(r->endpoint, url);
+    d.disabled = enabled != NULL && strncmp(enabled, "false", strlen("false")) == 0;
     list_text(list_find(item, w->traffic), text, sizeof(text));
     d.own = strcmp(text, "simulation") != 0;
     list_text(list_find(item, w->changed), text, sizeof(text));
     d.changed = reconcile_read_time(text);
     d.undated = d.changed == 0;
-    list_text(list_find(item, w->version), r->usual_version, sizeof(r->usual_version));
+    if (matches)
+        list_text(list_find(item, w->version), r->usual_version, sizeof(r->usual_version));
     status = d.types == NULL ? ST_NOMEM : subscriptions_add(r, &d);
     json_object_put(d.types);
     return status;
@@ -107,11 +112,11 @@ static enum status visit_webhook(struct list_walk *walk, const char *id, const c
     enum match *best = walk->self, match;
     enum status status = match_webhook(walk->r, id, item, &match);
 
-    if (status != ST_OK || match == MATCH_NONE)
+    if (status != ST_OK)
         return status;
     if (match > *best)
         *best = match;
-    return keep_webhook(walk->r, item);
+    return keep_webhook(walk->r, item, match != MATCH_NONE);
 }
 
 /* Reads the endpoint's subscriptions into r->subscriptions. *proven: a webhook has the endpoint's

@@ -36,6 +36,7 @@ struct list_webhooks {
     const char *type_name;   /* in an element of types; NULL: the element is the name */
     const char *detail_path; /* followed by the id, returns the secret that the list omits */
     const char *changed, *version;
+    const char *enabled; /* false: the webhook is disabled */
     const char *traffic; /* "simulation": the webhook receives no real events */
 };
 

@@ -23,6 +23,7 @@ const struct list_api list_paddle = {
                  .secret = "endpoint_secret_key",
                  .types = "subscribed_events",
                  .type_name = "name",
+                 .enabled = "active",
                  .traffic = "traffic_source"},
 };
 
@@ -87,6 +88,7 @@ const struct list_api list_square = {
                  .secret = "subscription.signature_key",
                  .types = "event_types",
                  .detail_path = "/v2/webhooks/subscriptions/",
+                 .enabled = "enabled",
                  .changed = "updated_at",
                  .version = "api_version"},
 };

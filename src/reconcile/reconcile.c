@@ -97,6 +97,7 @@ static enum status run_provider(struct reconcile *r)
     enum status status;
 
     buf_init(&r->ambiguous_types, SIZE_MAX - 1);
+    buf_init(&r->held_types, SIZE_MAX - 1);
     buf_init(&r->subjects, SIZE_MAX - 1);
     r->web = web_new();
     r->responder = responder_new();
@@ -107,7 +108,9 @@ static enum status run_provider(struct reconcile *r)
         status = reconcile_record(r);
     say_notices(r);
     buf_release(&r->ambiguous_types);
+    buf_release(&r->held_types);
     buf_release(&r->subjects);
+    subscriptions_free(r->webhooks);
     subscriptions_free(r->subscriptions);
     reconcile_seen_types_free(r->seen_types);
     responder_free(r->responder);
@@ -138,6 +141,13 @@ enum status reconcile(struct reconcile *r)
         return reconcile_fail(r, ST_USAGE,
                               "each tenant has its own api_key: name one, as %s/TENANT",
                               r->endpoint->name);
+    if (r->endpoint->rule == RULE_FRONT && !r->since_given)
+        return reconcile_fail(
+            r, ST_CONF,
+            "%s: nothing was sent: the front passes to the route what hookonce does not take, so a missing event may be applied already. Do not schedule reconcile for this endpoint. If the application lacks all missing events of a period, %s",
+            r->endpoint->name,
+            ADVICE("name it with --since and --until; --dry-run then lists them",
+                   "fetch with since and until"));
     if (!reconcile_configured(r->endpoint, r->error))
         return ST_CONF;
     r->api = base_url(r);

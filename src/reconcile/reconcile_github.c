@@ -34,6 +34,7 @@ struct missing_events {
 static bool read_delivery(struct json_object *delivery, struct provider_event *event)
 {
     const char *text;
+    int64_t code;
 
     *event = (struct provider_event){.livemode = -1};
     if (field_text(delivery, "delivered_at", 64, &text) == FIELD_OK)
@@ -42,6 +43,10 @@ static bool read_delivery(struct json_object *delivery, struct provider_event *e
         snprintf(event->id, sizeof(event->id), "%s", text);
     if (field_text(delivery, "event", sizeof(event->type) - 1, &text) == FIELD_OK)
         snprintf(event->type, sizeof(event->type), "%s", text);
+    if (field_int(delivery, "status_code", &code) == FIELD_OK) {
+        event->acknowledged = code / 100 == 2;
+        event->failures = !event->acknowledged;
+    }
     event->redelivered = json_object_get_boolean(field_get(delivery, "redelivery"));
     return field_int(delivery, "id", &event->delivery) == FIELD_OK && event->created != 0 &&
            event->id[0] != '\0' && event->type[0] != '\0';
@@ -154,7 +159,9 @@ static enum status compare_page(struct reconcile *r, struct provider_event *even
     enum status status = reconcile_compare(r, events, count);
 
     for (int i = 0; status == ST_OK && i < count; i++) {
-        if (events[i].state == EVENT_MISSING && reconcile_has_own_keys(r))
+        bool has_no_receipt = events[i].state == EVENT_MISSING || events[i].state == EVENT_HELD;
+
+        if (has_no_receipt && reconcile_has_own_keys(r))
             status = compare_by_keys(r, &events[i]);
         reconcile_count(r, &events[i]);
         if (status == ST_OK && events[i].state == EVENT_MISSING)

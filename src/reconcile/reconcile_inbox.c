@@ -214,9 +214,13 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
                                   .types_in_c = TEXT(types.data == NULL ? "" : types.data),
                                   .other_endpoints = TEXT(others.data == NULL ? "" : others.data)),
                               &rows);
-    for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
-        status = classify_missing(r, &events[(int)db_number(rows, i, POSITION)],
-                                  db_true(rows, i, IS_WANTED));
+    for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++) {
+        struct provider_event *event = &events[(int)db_number(rows, i, POSITION)];
+
+        status = classify_missing(r, event, db_true(rows, i, IS_WANTED));
+        if (event->state == EVENT_MISSING && reconcile_holds_back(r, event))
+            event->state = EVENT_HELD;
+    }
     db_rows_free(rows);
     buf_release(&json);
     buf_release(&types);
@@ -225,10 +229,11 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
     return status;
 }
 
-static void note_ambiguous(struct reconcile *r, const struct provider_event *event)
+static void note_left_out(const struct reconcile *r, const struct provider_event *event,
+                          struct buf *types)
 {
-    struct ambiguous_type *all = (struct ambiguous_type *)r->ambiguous_types.data, *d;
-    size_t count = r->ambiguous_types.len / sizeof(*d), i = 0;
+    struct ambiguous_type *all = (struct ambiguous_type *)types->data, *d;
+    size_t count = types->len / sizeof(*d), i = 0;
     int64_t created = event->created > 0 ? event->created : r->since;
 
     while (i < count && strcmp(all[i].type, event->type) != 0)
@@ -237,7 +242,7 @@ static void note_ambiguous(struct reconcile *r, const struct provider_event *eve
         struct ambiguous_type added = {.count = 1, .first = created, .last = created};
 
         snprintf(added.type, sizeof(added.type), "%s", event->type);
-        buf_add(&r->ambiguous_types, &added, sizeof(added));
+        buf_add(types, &added, sizeof(added));
         return;
     }
     d = &all[i];
@@ -252,7 +257,11 @@ void reconcile_count(struct reconcile *r, const struct provider_event *event)
     r->missing += event->state == EVENT_MISSING;
     r->unhandled += event->state == EVENT_UNHANDLED;
     if (event->state == EVENT_AMBIGUOUS)
-        note_ambiguous(r, event);
+        note_left_out(r, event, &r->ambiguous_types);
+    if (event->state == EVENT_HELD) {
+        note_left_out(r, event, &r->held_types);
+        r->report(r->to, event->id, event->type, "held back");
+    }
 }
 
 enum status reconcile_unreadable(struct reconcile *r, const char *id)

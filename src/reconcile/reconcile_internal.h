@@ -34,17 +34,20 @@ struct provider_event {
     int livemode;     /* 1, 0, or -1 if unknown */
     const char *text; /* the event's bytes in the response; NULL: the list has none */
     size_t len;
-    int64_t delivery; /* GitHub's delivery id, to request a redelivery */
-    bool redelivered; /* that delivery is itself a redelivery */
+    int64_t delivery;  /* GitHub's delivery id, to request a redelivery */
+    bool redelivered;  /* that delivery is itself a redelivery */
+    int64_t failures;  /* how many webhooks have not acknowledged it; 0: none, or unknown */
+    bool acknowledged; /* the provider says that no webhook still lacks it */
     enum provider_event_state {
         EVENT_SETTLED,   /* has a receipt, or is not wanted here */
         EVENT_UNHANDLED, /* missing, and has no handler */
         EVENT_AMBIGUOUS, /* missing, and perhaps not for this endpoint */
+        EVENT_HELD,      /* missing, but the route may have had it directly */
         EVENT_MISSING    /* missing, and to be applied */
     } state;
 };
 
-/* The ambiguous events of one type; an element of r->ambiguous_types. */
+/* The events of one type that are left out; an element of r->ambiguous_types or r->held_types. */
 struct ambiguous_type {
     char type[256];
     int64_t count, first, last;
@@ -90,12 +93,25 @@ void reconcile_say(const struct reconcile *r, const char *format, ...) PRINTF_LI
 /* reconcile_period.c */
 
 /* Unless since_given, moves r->since back to the start of a gap, but not to before the endpoint's
- * first receipt. The part of the gap that the run cannot cover is a shortfall. */
+ * first receipt. The part of the gap that the run cannot cover is a shortfall. Fills r->route. */
 enum status reconcile_begin(struct reconcile *r) MUST_CHECK;
 /* Records the period in webhook_reconciled, if the run has left nothing missing. */
 enum status reconcile_record(struct reconcile *r) MUST_CHECK;
 
+/* reconcile_route.c */
+
+/* Returns whether a webhook's URL has the endpoint's path, or is its key url. */
+bool reconcile_leads_here(const struct reconcile *r, const char *url) MUST_CHECK;
+/* Returns whether a URL reaches the endpoint's route, unless a web server's rule intervenes. */
+bool reconcile_is_route_url(const struct conf_endpoint *e, const char *url) MUST_CHECK;
+/* Returns whether a missing event must not be sent, because the route may have had it directly.
+ * Updates r->route.needs_operator. */
+bool reconcile_holds_back(struct reconcile *r, const struct provider_event *event) MUST_CHECK;
+
 /* reconcile_shortfall.c */
+
+#define SHORTFALL_PREFIX  "reconcile." /* with a shortfall's name, the event_id of its review */
+#define SHORTFALL_WEBHOOK "webhook"    /* the webhook may not have led to the endpoint */
 
 /* A reason why a run may have left out events. */
 struct shortfall {
@@ -103,6 +119,8 @@ struct shortfall {
     const char *type;    /* NULL: events of any type */
     int64_t from, until; /* 0: it concerns no period */
     bool whole_period;   /* it does not lapse when the provider no longer lists the period */
+    bool needs_operator; /* as in struct route_history */
+    bool only_period;    /* the command that makes up for it must not fetch later events */
     bool is_failure;     /* it counts even if an operator has accepted it before */
     const char *error;
     const char *before_rerun; /* introduces the command that makes up for it; NULL: none does */
@@ -179,8 +197,12 @@ enum subscribed {
     SUBSCRIBED_MAYBE, /* the provider does not say */
     SUBSCRIBED_YES
 };
-/* A webhook at the provider whose URL or secret matches the endpoint. */
+/* A webhook at the provider. */
 struct subscription {
+    bool matches;    /* its URL or secret is the endpoint's */
+    bool leads_here; /* it matches, and so does its URL */
+    bool at_route;   /* reconcile_is_route_url */
+    bool disabled;
     bool thin; /* gets Stripe's thin events */
     bool own;  /* gets the account's own events, not only connected accounts' or simulated ones */
     bool connected;  /* gets the events of Stripe's connected accounts */
@@ -188,14 +210,25 @@ struct subscription {
     int64_t changed; /* seconds since 1970 */
     struct json_object *types;
 };
-/* Makes r->subscriptions an empty list, which means that they are unknown. ST_NOMEM. */
+/* The webhooks to which the provider may have sent an event. Zeroed, they are unknown. */
+struct recipients {
+    int count;
+    bool route;             /* one has the route's URL */
+    bool endpoint;          /* the endpoint has a webhook with a URL of its own, */
+    bool endpoint_changed;  /* which was changed after the event */
+    int64_t others_changed; /* the latest change of the others */
+};
+/* Empties r->subscriptions and r->webhooks, which means that they are unknown. ST_NOMEM. */
 enum status subscriptions_reset(struct reconcile *r) MUST_CHECK;
-/* Adds a copy to that list, with its own reference to types. ST_NOMEM. */
+/* Adds a copy to r->webhooks, and if it matches to r->subscriptions, with its own reference to
+ * types. ST_NOMEM. */
 enum status subscriptions_add(struct reconcile *r, const struct subscription *s) MUST_CHECK;
 /* Returns whether the provider sent events of the type to the endpoint at the time created.
  * With r->since_given, the user vouches that no other program has handled the events, so a later
  * change of the subscription does not matter. */
 enum subscribed subscriptions_cover(const struct reconcile *r, const char *type, int64_t created);
+struct recipients subscriptions_recipients(const struct reconcile *r,
+                                           const struct provider_event *event);
 bool subscriptions_known(const struct subscriptions *subscriptions);
 /* Returns whether Stripe says that the endpoint gets thin events. */
 bool subscriptions_have_thin(const struct subscriptions *subscriptions);

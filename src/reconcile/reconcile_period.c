@@ -38,6 +38,29 @@ static enum status read_receipts(struct reconcile *r, struct history *h)
     return status;
 }
 
+static enum status read_route_history(struct reconcile *r)
+{
+    enum { LAST_ARRIVAL, FROM, UNTIL, IS_RESOLVED };
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    if (!reconcile_has_route(r->endpoint))
+        return ST_OK;
+    status = reconcile_query(r,
+                             SQL(reconcile_route_history, .reconciled = reconcile_bind(r),
+                                 .subject = TEXT(SHORTFALL_PREFIX SHORTFALL_WEBHOOK)),
+                             &rows);
+    if (status == ST_OK) {
+        r->route.last_arrival = db_number(rows, 0, LAST_ARRIVAL);
+        r->route.reviewed_from = db_number(rows, 0, FROM);
+        r->route.reviewed_until = db_number(rows, 0, UNTIL);
+        r->route.resolved = db_true(rows, 0, IS_RESOLVED);
+        r->route.needs_operator = r->route.reviewed_from != 0 && !r->route.resolved;
+    }
+    db_rows_free(rows);
+    return status;
+}
+
 static enum status refine_gap(struct reconcile *r, struct history *h)
 {
     struct db_rows *rows = NULL;
@@ -161,6 +184,8 @@ enum status reconcile_begin(struct reconcile *r)
 
     if (status == ST_OK)
         status = refine_gap(r, &h);
+    if (status == ST_OK)
+        status = read_route_history(r);
     if (status != ST_OK)
         return status;
     if (h.gap != 0 && h.gap < h.first)

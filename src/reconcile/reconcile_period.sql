@@ -15,6 +15,23 @@ SELECT ceil(extract(epoch FROM min(received_at)))::bigint,
   FROM webhook_inbox
  WHERE provider = $provider AND endpoint = $endpoint AND NOT test AND event_type <> 'hookonce.selftest'
 
+-- name: reconcile_route_history
+-- with: reconciled
+-- Returns when the provider last delivered a new event. One that was fetched or spooled has "arrived_us", and proves
+-- nothing about the time at which it was stored.
+-- Also returns the period of the review $subject, and whether an operator has resolved it. These are null unless an
+-- operator has done so, or still has to.
+SELECT (SELECT floor(extract(epoch FROM received_at))::bigint FROM webhook_inbox
+         WHERE provider = $provider AND endpoint = $endpoint AND NOT test AND event_type <> 'hookonce.selftest'
+           AND (request ? 'arrived_us') IS NOT TRUE
+         ORDER BY received_at DESC LIMIT 1),
+       extract(epoch FROM min((detail ->> 'from')::timestamptz))::bigint,
+       extract(epoch FROM max((detail ->> 'until')::timestamptz))::bigint,
+       bool_or(resolved_at IS NOT NULL)
+  FROM webhook_reviews
+ WHERE (provider, endpoint, event_id, reason) = ($provider, $endpoint, $subject, 'reconcile_incomplete')
+   AND NOT detail ? 'cleared' AND (resolved_at IS NOT NULL OR detail ? 'needs_operator')
+
 -- name: reconcile_gap
 -- with: reconciled
 -- Returns the time from which events may be missing. That is the earliest of:

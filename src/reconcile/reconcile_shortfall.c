@@ -17,10 +17,14 @@ enum { SUBJECT_MAX = 320, TEXT_MAX = 1024 };
 /* A review is read in the CLI. The dashboard shows it without its advice. */
 static void write_advice(const struct reconcile *r, const struct shortfall *s, char out[TEXT_MAX])
 {
-    char since[TEXT_TIME_MAX];
+    char since[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
 
     if (s->from == 0 || s->before_rerun == NULL)
         snprintf(out, TEXT_MAX, "%s", s->advice);
+    else if (s->only_period)
+        snprintf(out, TEXT_MAX, "%s, run hookonce reconcile %s --since %s --until %s; %s",
+                 s->before_rerun, r->endpoint->name, text_utc(s->from, since),
+                 text_utc(s->until, until), s->advice);
     else
         snprintf(out, TEXT_MAX, "%s, run hookonce reconcile %s --since %s%s%s%s; %s",
                  s->before_rerun, r->endpoint->name, text_utc(s->from, since),
@@ -38,7 +42,8 @@ static enum status open_review(struct reconcile *r, const struct shortfall *s,
     return reconcile_query(r,
                            SQL(reconcile_open_review, .shortfall = shortfall, .type = TEXT(s->type),
                                .error = TEXT(error), .advice = TEXT(advice),
-                               .whole_period = BOOL(s->whole_period)),
+                               .whole_period = BOOL(s->whole_period),
+                               .needs_operator = BOOL(s->needs_operator)),
                            NULL);
 }
 
@@ -51,8 +56,8 @@ enum status reconcile_shortfall(struct reconcile *r, const struct shortfall *s)
                .from = INT(s->from), .until = INT(s->until));
     enum status status;
 
-    snprintf(subject, sizeof(subject), "reconcile.%s%s%s", s->name, s->type != NULL ? ":" : "",
-             s->type != NULL ? s->type : "");
+    snprintf(subject, sizeof(subject), SHORTFALL_PREFIX "%s%s%s", s->name,
+             s->type != NULL ? ":" : "", s->type != NULL ? s->type : "");
     buf_format(&r->subjects, "%s\n", subject);
     status = reconcile_query(r, SQL(reconcile_accepted, .shortfall = shortfall), &rows);
     if (status == ST_OK && (s->is_failure || !db_true(rows, 0, DB_ONLY_COLUMN))) {
@@ -124,11 +129,75 @@ static enum status report_type(struct reconcile *r, const struct ambiguous_type 
     return status;
 }
 
+/* Extends a shortfall's period to a list of struct ambiguous_type. Returns the number of events. */
+static int64_t include_types(struct shortfall *s, const struct buf *types)
+{
+    const struct ambiguous_type *all = (const struct ambiguous_type *)types->data;
+    int64_t count = 0;
+
+    for (size_t i = 0; i < types->len / sizeof(*all); i++) {
+        if (s->from == 0 || all[i].first < s->from)
+            s->from = all[i].first;
+        if (all[i].last > s->until)
+            s->until = all[i].last;
+        count += all[i].count;
+    }
+    return count;
+}
+
+/* If the endpoint has no webhook, all types are ambiguous for that one reason. Only a user who is
+ * recovering a period needs the command for each type. */
+static bool types_share_review(const struct reconcile *r)
+{
+    return r->lacks_webhook && !r->since_given;
+}
+
+/* Opens one review for the events that were held back. */
+static enum status report_webhook(struct reconcile *r)
+{
+    char error[TEXT_MAX];
+    struct shortfall s = {
+        .name = SHORTFALL_WEBHOOK,
+        .whole_period = true,
+        .only_period = true,
+        .needs_operator = r->route.needs_operator,
+        .error = error,
+        .before_rerun = "if the application has had none of them",
+        .advice =
+            "otherwise resolve this review. If you no longer use the endpoint, stop its scheduled reconcile"};
+    int64_t count = include_types(&s, &r->held_types);
+    const char *reason =
+        "the route may have had them directly: check that the webhook, and any rule of the web server, leads to hookonce";
+    int before = r->shortfalls;
+    enum status status;
+
+    if (types_share_review(r)) {
+        count += include_types(&s, &r->ambiguous_types);
+        reason =
+            "no webhook of the account leads to this endpoint, so the route or another program may have had them directly: correct the webhook, or if a proxy or a rule sends its URL here, set the endpoint's url to that URL";
+    }
+    if (count == 0)
+        return ST_OK;
+    snprintf(error, sizeof(error), "%" PRId64 " missing events were not fetched, because %s", count,
+             reason);
+    status = reconcile_shortfall(r, &s);
+    if (r->shortfalls > before) {
+        r->ambiguous += count;
+        reconcile_say(r, "%s", error);
+    }
+    return status;
+}
+
 static enum status report_ambiguous(struct reconcile *r)
 {
     const struct ambiguous_type *all = (const struct ambiguous_type *)r->ambiguous_types.data;
-    enum status status = buf_status(&r->ambiguous_types, ST_NOMEM);
+    enum status status;
 
+    if (buf_failed(&r->ambiguous_types) || buf_failed(&r->held_types))
+        return ST_NOMEM;
+    status = report_webhook(r);
+    if (types_share_review(r))
+        return status;
     for (size_t i = 0; status == ST_OK && i < r->ambiguous_types.len / sizeof(*all); i++)
         status = report_type(r, &all[i]);
     return status;

@@ -17,10 +17,12 @@ SELECT count(*) > 0 FROM webhook_reviews
 -- with: shortfall
 -- Opens that review with the type, the error and the advice, or extends its period if it is open.
 -- $whole_period: only a run over the whole period can clear it, even if the provider no longer lists all of it.
+-- $needs_operator: later runs hold back the period's events too (reconcile_route.c).
 INSERT INTO webhook_reviews AS r (provider, endpoint, event_id, reason, detail)
 VALUES ($provider, $endpoint, $subject, 'reconcile_incomplete', jsonb_strip_nulls(jsonb_build_object(
         'from', to_timestamp(nullif($from, 0)), 'until', to_timestamp(nullif($until, 0)),
-        'type', $type::text, 'error', $error::text, 'advice', $advice::text, 'whole_period', nullif($whole_period, false))))
+        'type', $type::text, 'error', $error::text, 'advice', $advice::text, 'whole_period', nullif($whole_period, false),
+        'needs_operator', nullif($needs_operator, false))))
     ON CONFLICT (provider, endpoint, event_id, reason) DO UPDATE
    SET created_at = CASE WHEN r.resolved_at IS NULL THEN r.created_at ELSE now() END, resolved_at = NULL, note = NULL,
        detail = excluded.detail || CASE WHEN r.resolved_at IS NOT NULL THEN '{}' ELSE jsonb_strip_nulls(jsonb_build_object(

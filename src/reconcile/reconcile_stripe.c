@@ -60,22 +60,19 @@ static bool contains_either(struct json_object *list, const char *text, const ch
 static const char destinations_path[] =
     "/v2/core/event_destinations?include%5B0%5D=webhook_endpoint.url&limit=100";
 
-static bool leads_here(const struct reconcile *r, struct json_object *json)
+static void read_destination(const struct reconcile *r, struct json_object *json,
+                             struct subscription *d)
 {
     struct json_object *member = field_walk(json, "webhook_endpoint.url");
-    const char *text =
+    const char *url =
         json_object_is_type(member, json_type_string) ? json_object_get_string(member) : "";
-    char url[1024];
-
-    snprintf(url, sizeof(url), "%.*s", (int)strcspn(text, "?#"), text);
-    return conf_url_reaches(r->conf, url, r->endpoint);
-}
-
-static void read_destination(struct json_object *json, struct subscription *d)
-{
     const char *text;
 
     memset(d, 0, sizeof(*d));
+    d->matches = d->leads_here = reconcile_leads_here(r, url);
+    d->at_route = reconcile_is_route_url(r->endpoint, url);
+    d->disabled =
+        field_text(json, "status", 32, &text) == FIELD_OK && strcmp(text, "disabled") == 0;
     d->thin = field_text(json, "event_payload", 32, &text) == FIELD_OK && strcmp(text, "thin") == 0;
     d->own = contains_either(field_get(json, "events_from"), "self", "@self");
     d->connected = contains_either(field_get(json, "events_from"), "other_accounts", "@accounts");
@@ -84,7 +81,7 @@ static void read_destination(struct json_object *json, struct subscription *d)
     d->types = field_get(json, "enabled_events");
 }
 
-/* Keeps the destinations that lead to the endpoint; none without a list. */
+/* list: NULL if it could not be read whole. */
 static enum status keep_destinations(struct reconcile *r, struct json_object *list)
 {
     size_t len = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
@@ -94,10 +91,10 @@ static enum status keep_destinations(struct reconcile *r, struct json_object *li
         struct json_object *json = json_object_array_get_idx(list, i);
         struct subscription d;
 
-        read_destination(json, &d);
-        if (leads_here(r, json))
-            status = subscriptions_add(r, &d);
+        read_destination(r, json, &d);
+        status = subscriptions_add(r, &d);
     }
+    r->lacks_webhook = status == ST_OK && list != NULL && !subscriptions_known(r->subscriptions);
     return status;
 }
 
@@ -180,6 +177,8 @@ static void read_event(struct json_object *json, struct provider_event *event)
         field_text(json, "created", 64, &text) == FIELD_OK)
         event->created = reconcile_read_time(text);
     event->livemode = field_bool(json, "livemode", &live) == FIELD_OK ? live : -1;
+    if (field_int(json, "pending_webhooks", &event->failures) == FIELD_OK)
+        event->acknowledged = event->failures == 0;
 }
 
 /* Points each event at its own bytes in the response. Serialising the parsed JSON again could

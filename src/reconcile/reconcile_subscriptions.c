@@ -34,22 +34,30 @@ static bool subscribes(struct json_object *types, const char *type)
 enum status subscriptions_reset(struct reconcile *r)
 {
     subscriptions_free(r->subscriptions);
+    subscriptions_free(r->webhooks);
     r->subscriptions = calloc(1, sizeof(*r->subscriptions));
-    return r->subscriptions == NULL ? ST_NOMEM : ST_OK;
+    r->webhooks = calloc(1, sizeof(*r->webhooks));
+    return r->subscriptions == NULL || r->webhooks == NULL ? ST_NOMEM : ST_OK;
+}
+
+static enum status append(struct subscriptions **list, const struct subscription *s)
+{
+    struct subscriptions *longer =
+        realloc(*list, sizeof(*longer) + (size_t)((*list)->count + 1) * sizeof(*s));
+
+    if (longer == NULL)
+        return ST_NOMEM;
+    *list = longer;
+    longer->of[longer->count++] = *s;
+    json_object_get(s->types);
+    return ST_OK;
 }
 
 enum status subscriptions_add(struct reconcile *r, const struct subscription *s)
 {
-    struct subscriptions *subscriptions =
-        realloc(r->subscriptions,
-                sizeof(*subscriptions) + (size_t)(r->subscriptions->count + 1) * sizeof(*s));
+    enum status status = append(&r->webhooks, s);
 
-    if (subscriptions == NULL)
-        return ST_NOMEM;
-    r->subscriptions = subscriptions;
-    subscriptions->of[subscriptions->count++] = *s;
-    json_object_get(s->types);
-    return ST_OK;
+    return status == ST_OK && s->matches ? append(&r->subscriptions, s) : status;
 }
 
 static bool in_scope(const struct reconcile *r, const struct subscription *s)
@@ -93,6 +101,30 @@ enum subscribed subscriptions_cover(const struct reconcile *r, const char *type,
     if (of_kind > 0 && sending == 0 && changed == 0)
         return SUBSCRIBED_NO;
     return of_kind > 0 && sure == of_kind ? SUBSCRIBED_YES : SUBSCRIBED_MAYBE;
+}
+
+struct recipients subscriptions_recipients(const struct reconcile *r,
+                                           const struct provider_event *event)
+{
+    struct recipients to = {0};
+
+    for (int i = 0; r->webhooks != NULL && i < r->webhooks->count; i++) {
+        const struct subscription *s = &r->webhooks->of[i];
+        bool is_endpoint = s->leads_here && !s->at_route;
+        bool changed = s->changed > event->created;
+
+        if (s->thin != reconcile_is_thin(event->type) || !in_scope(r, s))
+            continue;
+        to.endpoint |= is_endpoint;
+        to.endpoint_changed |= is_endpoint && changed;
+        if (!subscribes(s->types, event->type) || (s->disabled && !changed))
+            continue;
+        to.count++;
+        to.route |= s->at_route;
+        if (!is_endpoint && s->changed > to.others_changed)
+            to.others_changed = s->changed;
+    }
+    return to;
 }
 
 bool subscriptions_known(const struct subscriptions *subscriptions)

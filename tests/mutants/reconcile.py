@@ -27,4 +27,16 @@ MUTANTS = {
         ("reconcile covers three days of a longer gap", [("src/reconcile/reconcile_period.c", "safe < r->since", "false")],
          ["cli/test_reconcile.py::Period::test_whole_gap"]),
     ),
+    11: (
+        ("reconcile sends by itself behind the front", [("src/reconcile/reconcile.c", "r->endpoint->rule == RULE_FRONT", "false")],
+         ["cli/test_reconcile.py::Direct::test_front"]),
+        ("reconcile sends what the route has acknowledged", [("src/reconcile/reconcile_route.c", "if (event->acknowledged)", "if (false)")],
+         ["cli/test_reconcile.py::Direct::test_rule_removed_and_restored"]),
+        ("reconcile trusts a changed webhook", [("src/reconcile/reconcile_route.c", "to->route || to->endpoint_changed", "to->route")],
+         ["cli/test_reconcile.py::Direct::test_webhook_pointed_back_between_two_runs"]),
+        ("reconcile sends although nothing arrives", [("src/reconcile/reconcile_route.c", "event->created >= r->route.last_arrival", "false")],
+         ["cli/test_reconcile.py::Direct::test_webhook_pointed_at_the_route"]),
+        ("reconcile forgets that the webhook had the route's URL", [("src/reconcile/reconcile_route.c", "r->route.needs_operator = true;", "r->route.needs_operator = false;")],
+         ["cli/test_reconcile_lists.py::Paddle::test_webhook_pointed_at_the_route_and_back"]),
+    ),
 }

@@ -138,6 +138,14 @@ class Case(Dispatch):
                     " SELECT '%s', '%s', 'before_' || count(*), '%s', '{}', %s, now() - interval '%d s', now(), 'processed' FROM webhook_inbox"
                     % (provider, endpoint, event_type, "true" if provider == "stripe" else "NULL", ago))
 
+    def accept(self):
+        for id, in self.db.sql("SELECT id FROM webhook_reviews WHERE resolved_at IS NULL"):
+            self.assertEqual(self.hookonce("review", "resolve", id, "--note", "checked", code=None).returncode, 0)
+
+    def advised(self):
+        advice = self.db.one("SELECT detail ->> 'advice' FROM webhook_reviews WHERE resolved_at IS NULL")
+        return shlex.split(re.search("hookonce reconcile ([^;]*);", advice)[1])
+
     def effects(self):
         return sorted(e for e, in self.db.sql("SELECT event_id FROM notes"))
 
@@ -409,14 +417,6 @@ class Incomplete(Case):
         check = self.hookonce("status", "--check", code=None)
         self.assertEqual((check.returncode, "reconcile_incomplete" in check.stdout), (int(expected), expected), check)
 
-    def accept(self):
-        for id, in self.db.sql("SELECT id FROM webhook_reviews WHERE resolved_at IS NULL"):
-            self.assertEqual(self.hookonce("review", "resolve", id, "--note", "checked", code=None).returncode, 0)
-
-    def advised(self):
-        advice = self.db.one("SELECT detail ->> 'advice' FROM webhook_reviews WHERE resolved_at IS NULL")
-        return shlex.split(re.search("hookonce reconcile ([^;]*);", advice)[1])
-
     @hook.long
     def test_rare_type(self):
         self.stripe.destinations = None
@@ -528,6 +528,108 @@ class Incomplete(Case):
         del self.stripe.destinations[0]
         self.run_("shops")
         self.assertEqual([id for id, _ in self.recovered()], ["evt_c1", "evt_c2", "evt_c3"])
+
+
+class Direct(Case):
+    """Guarantee 11: without --since, the route gets no event that it may have had directly."""
+
+    def setUp(self):
+        super().setUp()
+        self.stripe, self.shop = self.api([]), self.receiver(lambda request: 200)
+        self.route = self.shop.url + "/?wc-api=wc_stripe"
+        self.forward()
+        self.had("a.b", DAY)
+
+    def forward(self, *keys):
+        self.configure_api(self.stripe, billing="\n".join(("forward = " + self.route, *keys)))
+
+    def webhooks(self, *urls, **more):
+        self.stripe.destinations = [destination("", ["a.*"], url, **more) for url in urls]
+
+    def occurs(self, name, pending, ago=600, event_type="a.b"):
+        self.stripe.events.append({**event(name, event_type, time.time() - ago), "pending_webhooks": pending})
+
+    def check_run(self, *args, sent, reviews):
+        """sent: by all runs so far."""
+        output = "".join(self.run_(*args, code=reviews))
+        self.drain_queue()
+        self.assertCountEqual([json.loads(request.body)["id"] for request in self.shop.requests], ["evt_" + name for name in sent])
+        self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), reviews)
+        return output
+
+    def test_front(self):
+        self.forward("rule = front")
+        self.webhooks(self.route)
+        self.occurs("lost", 1)
+        self.assertRegex(self.run_(code=3)[1], "nothing was sent: the front .* --since")
+        self.assertEqual(self.stripe.requests, [])
+        self.check_run("--since", "1h", sent=["lost"], reviews=0)
+
+    @hook.long
+    def test_url_finds_the_webhook(self):
+        self.webhooks(self.route)
+        self.stripe.destinations.append(destination("/?wc-api=other", ["c.*"], self.shop.url))
+        for event_type in "a.b", "a.new", "c.d", "e.f":
+            self.occurs(event_type, 1, event_type=event_type)
+        self.assertIn("3 missing events were not fetched, because no webhook", self.check_run(sent=["a.b"], reviews=1))
+        self.forward("rule = plain")
+        self.check_run(sent=["a.b", "a.new"], reviews=0)
+
+    def test_rule_removed_and_restored(self):
+        self.forward("rule = plain")
+        self.webhooks(self.route)
+        self.occurs("direct", 0)
+        self.had("a.b", 60)
+        self.assertIn("evt_direct a.b held back", self.check_run(sent=[], reviews=1))
+        self.check_run(*self.advised(), sent=["direct"], reviews=0)
+
+    @hook.long
+    def test_webhook_pointed_at_the_route(self):
+        self.webhooks(self.route, changed=time.time() - 900)
+        self.occurs("direct", 0)
+        self.occurs("retried_directly", 1)
+        self.check_run(sent=[], reviews=1)
+
+    @hook.long
+    def test_webhook_pointed_back_between_two_runs(self):
+        self.occurs("direct", 0)
+        self.webhooks(HOST + hook.PATH, changed=time.time() - 300)
+        self.occurs("lost", 0, ago=120)
+        self.had("a.b", 60)
+        self.check_run(sent=["lost"], reviews=1)
+
+    @hook.long
+    def test_second_webhook_at_the_route(self):
+        self.webhooks(HOST + hook.PATH, self.route, status="disabled")
+        self.occurs("lost", 0)
+        self.check_run(sent=["lost"], reviews=0)
+        self.webhooks(HOST + hook.PATH, self.route)
+        self.occurs("direct", 1)
+        self.check_run(sent=["lost"], reviews=1)
+
+    @hook.long
+    def test_proxy_rewrites_the_path(self):
+        """An event that one of two webhooks has taken waits for a delivery, also beyond the default period."""
+        self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '9 days', processed_at = now() - interval '9 days'")
+        self.webhooks(HOST + "/public", "https://crm.example/")
+        self.occurs("unclear", 1, ago=8 * DAY)
+        self.occurs("lost", 2)
+        for _ in range(2):
+            self.check_run(sent=["lost"], reviews=1)
+        self.had("a.b", 5 * DAY)
+        self.check_run(sent=["lost", "unclear"], reviews=0)
+
+    @hook.long
+    def test_resolved_events_stay_unsent(self):
+        self.webhooks(HOST + "/public", "https://crm.example/")
+        self.occurs("direct", 1)
+        self.check_run(sent=[], reviews=1)
+        self.accept()
+        self.had("a.b", 300)
+        self.check_run(sent=[], reviews=0)
+        self.occurs("reopens", 0, ago=60)
+        for _ in range(2):
+            self.check_run(sent=[], reviews=1)
 
 
 class Thin(Case):
@@ -728,6 +830,12 @@ class GitHub(Case):
 
     def numbers(self):
         return [int(path.split("/")[-2]) for path in self.asked]
+
+    def test_delivered_to_the_route(self):
+        self.start([[{**self.delivery(2, "direct"), "status_code": 200}, self.delivery(1, "lost")]])
+        self.configure_api(self.hub, "github", path="/repos/o/r/hooks/1", billing="forward = %s/route" % self.hub.url)
+        self.assertIn("direct push held back", self.run_(code=1)[0])
+        self.assertEqual(self.numbers(), [1])
 
     def test_again(self):
         """GitHub is asked to send again what never arrived, each event once, page by page, the oldest

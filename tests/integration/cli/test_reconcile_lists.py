@@ -3,6 +3,7 @@ import email.utils
 import json
 import pathlib
 import time
+import unittest.mock
 
 import event_apis
 import hook
@@ -185,6 +186,18 @@ class EveryProvider:
 
 
 class WithSubscriptions(EveryProvider):
+    @hook.long
+    def test_webhook_pointed_at_the_route_and_back(self):
+        self.api.add("lost", 2000)
+        self.received(self.api.add("before", 1000), 1000)
+        self.api.add("direct", 600)
+        self.endpoint("forward = %s/route" % self.api.url)
+        with unittest.mock.patch.object(event_apis, "URL", self.api.url + "/route"):
+            self.assertIn("the route may have had them directly", self.reconcile(code=1))
+        self.received(self.api.add("after", 60), 60)
+        self.reconcile(code=1)
+        self.assertEqual(self.db.sql("SELECT source_event_id FROM outbox"), [("lost",)])
+
     def test_webhook_of_another_account(self):
         self.lose(1)
         self.api.webhooks = [("sandbox", ["order.paid"])]
@@ -343,3 +356,11 @@ class GoCardless(EveryProvider, Case):
         self.assertIn("not the provider's event ids", self.reconcile(code=3))
         self.endpoint("type = body:resource_type")
         self.assertIn("e0 order processed", self.reconcile("--type", "order"))
+
+    @hook.long
+    def test_a_route_waits_for_the_next_delivery(self):
+        self.endpoint("forward = %s/route" % self.api.url)
+        self.lose(1)
+        self.assertIn("held back", self.reconcile(code=1))
+        self.deliver(self.api.add("live", 30))
+        self.assertIn("1 missing, 1 done", self.reconcile())

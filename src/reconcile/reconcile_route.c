@@ -1,0 +1,101 @@
+/* An event that the provider sent straight to the application's route has no receipt, just like one
+ * that was lost. Forwarding it would repeat its effect, whereas holding back a lost event costs
+ * only a review. So without --since, an endpoint with a route needs a sign that an event was lost.
+ */
+#include "reconcile_internal.h"
+
+#include "common/url.h"
+#include "conf/route_url.h"
+
+#include <string.h>
+
+bool reconcile_has_route(const struct conf_endpoint *endpoint)
+{
+    for (int i = 0; i < endpoint->forwards.count; i++) {
+        if (endpoint->forwards.sinks[i]->type == SINK_HTTP)
+            return true;
+    }
+    return false;
+}
+
+/* A shop's routes may differ only in their first parameter, as in /?wc-api=wc_stripe. */
+static bool queries_agree(const char *url, const char *other)
+{
+    const char *a = url_split(url).query, *b = url_split(other).query;
+    size_t len = strcspn(a, "&#");
+
+    return a[0] != '?' || b[0] != '?' || (len == strcspn(b, "&#") && strncmp(a, b, len) == 0);
+}
+
+static bool calls(const char *url, const struct conf_sink *sink)
+{
+    return route_url_calls(url, sink) && queries_agree(url, sink->policy.url);
+}
+
+static bool is_public_url(const struct conf_endpoint *e, const char *url)
+{
+    return calls(url, &(struct conf_sink){.policy.url = e->url});
+}
+
+bool reconcile_is_route_url(const struct conf_endpoint *e, const char *url)
+{
+    for (int i = 0; i < e->forwards.count; i++) {
+        if (calls(url, e->forwards.sinks[i]))
+            return true;
+    }
+    return e->rule != RULE_NONE && is_public_url(e, url);
+}
+
+bool reconcile_leads_here(const struct reconcile *r, const char *url)
+{
+    char without_query[4096];
+
+    snprintf(without_query, sizeof(without_query), "%.*s", (int)strcspn(url, "?#"), url);
+    return is_public_url(r->endpoint, url) || conf_url_reaches(r->conf, without_query, r->endpoint);
+}
+
+static bool is_reviewed(const struct reconcile *r, const struct provider_event *event)
+{
+    return event->created >= r->route.reviewed_from && event->created <= r->route.reviewed_until;
+}
+
+/* The provider retries a failed event. If a webhook was changed and nothing has arrived since, that
+ * retry may go to the route. */
+static bool failed_everywhere(const struct reconcile *r, const struct provider_event *event,
+                              const struct recipients *to)
+{
+    return event->failures > 0 && event->failures >= to->count &&
+           to->others_changed <= r->route.last_arrival;
+}
+
+/* Goes from the strongest evidence to the weakest. */
+static bool may_have_had(const struct reconcile *r, const struct provider_event *event,
+                         const struct recipients *to)
+{
+    if (is_reviewed(r, event) && r->route.resolved)
+        return true;
+    if (failed_everywhere(r, event, to))
+        return false;
+    if (is_reviewed(r, event))
+        return true;
+    if (to->endpoint) /* before a change, its webhook may have had the route's URL */
+        return to->route || to->endpoint_changed;
+    if (event->acknowledged) /* but not by hookonce */
+        return true;
+    return event->created >= r->route.last_arrival;
+}
+
+bool reconcile_holds_back(struct reconcile *r, const struct provider_event *event)
+{
+    struct recipients to;
+
+    if (r->since_given || !reconcile_has_route(r->endpoint))
+        return false;
+    to = subscriptions_recipients(r, event);
+    if (!may_have_had(r, event, &to))
+        return false;
+    /* At the route's URL, the next arrival may only mean that the rule or the webhook is back. */
+    if (to.route || r->endpoint->rule != RULE_NONE || is_reviewed(r, event))
+        r->route.needs_operator = true;
+    return true;
+}
