@@ -1,5 +1,6 @@
 -- The statements of pause.c. The trigger hookonce_hold (db/schema.sql) holds a receipt of a paused endpoint by
 -- setting available_at to 61400000 hours after its arrival.
+-- import: postgres/locks.sql
 
 -- set: pause $endpoint
 
@@ -91,7 +92,8 @@ SELECT provider, endpoint, event_id FROM :pause_backlog ORDER BY available_at, e
 -- The trigger hookonce_hold shares this lock while it holds a receipt back. Taking it waits for
 -- those requests and blocks new ones, so that no receipt is held after the pause has ended.
 SELECT pg_advisory_xact_lock(
-  730947123, hashtext('webhook_inbox'::regclass::oid || ':' || split_part($endpoint, '/', 1)))
+  -- include: lock_pause
+  hashtext('webhook_inbox'::regclass::oid || ':' || split_part($endpoint, '/', 1)))
 
 -- name: pause_resume
 -- with: pause

@@ -3,10 +3,7 @@
 
 #include "admin/schema.sql.h"
 #include "common/clock.h"
-
-/* Serializes migrations. The key is hookonce's own, so that other programs' migrations do not wait.
- */
-static const char lock_sql[] = "SELECT pg_advisory_xact_lock(7309471201)";
+#include "postgres/locks.sql.h"
 
 /* These find out whether a migration was applied. Before version 9, migrations were recorded in
  * schema_migrations, a name that other programs use too. */
@@ -153,7 +150,7 @@ static const char first_lock_sql[] =
 
 static enum status migrate_all(struct db *db, struct repair *repair, int *count)
 {
-    enum status status = db_query(db, lock_sql, NULL, NULL);
+    enum status status = db_query(db, lock_migrations_sql, NULL, NULL);
 
     if (status != ST_OK)
         return status;

@@ -5,6 +5,7 @@
 #include "common/stop.h"
 
 #include "admin/search_index.sql.h"
+#include "postgres/locks.sql.h"
 
 enum { STEP_RECEIPTS = 1000, QUICK_STEP_RECEIPTS = 300, STEP_LIMIT_MS = 300000 };
 enum { SINCE, UNTIL, SECONDS_LEFT };
@@ -17,7 +18,7 @@ static enum status begin_writing(struct db *db)
 
     db_until(db, clock_ms() + STEP_LIMIT_MS);
     status = view_begin(db);
-    return status == ST_OK ? db_script(db, "SELECT pg_advisory_xact_lock(7309471202)") : status;
+    return status == ST_OK ? db_script(db, lock_search_index_sql) : status;
 }
 
 /* Indexes the period in a row of periods. has_addresses marks the new index rows as part of the

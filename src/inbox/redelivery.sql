@@ -1,6 +1,7 @@
 -- The statements for events that have a receipt already. They never run an effect.
 
 -- import: inbox/receive.sql
+-- import: postgres/locks.sql
 
 -- part: receipt_is_purged
 -- Whether purge or erase has removed the payload of the receipt w. The second line is for schema 45
@@ -89,8 +90,10 @@ WITH given AS (
 -- 6. Wait until no other request is keeping variants for this endpoint: two must not keep the same
 --    one, and one of them may have skipped the receipt's lock. Reading counted first makes this the
 --    last lock, so that it is never held while waiting for a handler.
-), turn AS MATERIALIZED (
-    SELECT pg_advisory_xact_lock(730947124, hashtext(current_schema || ':' || $endpoint))
+), variants_lock AS MATERIALIZED (
+    SELECT pg_advisory_xact_lock(
+             -- include: lock_variants
+             hashtext(current_schema || ':' || $endpoint))
      WHERE (SELECT count(*) FROM counted) >= 0 AND EXISTS (SELECT FROM compared WHERE differs)
 
 -- 7. Keep the bodies that differ. The function returns a variant's id if it was kept before.
@@ -98,7 +101,7 @@ WITH given AS (
     SELECT webhook_keep_variant($provider, $endpoint, key, variant_type, payload, kept_body, element_request, $rules) AS variant
       FROM compared,
            -- include: receive_list_request
-     WHERE differs AND EXISTS (SELECT FROM turn)
+     WHERE differs AND EXISTS (SELECT FROM variants_lock)
      ORDER BY n
 
 -- 8. Count those that were kept before, with one update each however often the list has them.

@@ -1,9 +1,12 @@
 -- The key of a Mollie receipt is the object's id, a colon and random hex digits,
 -- so the receipts of one object are a range of the primary key.
+-- import: postgres/locks.sql
 
 -- name: refetch_lock
 -- Two parked receipts may name the same object, and only one of them may store it.
-SELECT count(pg_advisory_xact_lock(730947131, hashtext(concat_ws(':', current_schema, $provider::text, $endpoint::text))))
+SELECT count(pg_advisory_xact_lock(
+  -- include: lock_refetch
+  hashtext(concat_ws(':', current_schema, $provider::text, $endpoint::text))))
 
 -- name: refetch_replace
 -- Finishes the parked receipt in favour of the fetched event. Returns the request context

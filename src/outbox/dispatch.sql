@@ -1,5 +1,6 @@
 -- The statements that the loop of postgres/queue.h needs from the dispatcher.
 -- import: outbox/queue/sink_queue.sql
+-- import: postgres/locks.sql
 
 -- name: dispatch_look
 -- Returns the members of struct queue_outlook, whether a message needs routing, and whether an order must be decided. The
@@ -32,6 +33,7 @@ SELECT * FROM outlook LEFT JOIN (
 -- Checks that commits are confirmed. If there is a synchronous standby, locks one unsent message: nothing changes, but
 -- COMMIT waits for the standby. A claim would skip that message, so those that keep an order (turns_lock) wait meanwhile.
 SELECT 1 FROM outbox
- WHERE published_at IS NULL AND (SELECT true FROM pg_advisory_xact_lock_shared('hookonce_queue'::regclass::oid::integer, 47)
-                                  WHERE current_setting('synchronous_standby_names') <> '')
+ WHERE published_at IS NULL AND (SELECT true FROM pg_advisory_xact_lock_shared(
+                                   -- include: lock_turns
+                                 ) WHERE current_setting('synchronous_standby_names') <> '')
  ORDER BY aggregate_type, aggregate_id LIMIT 1 FOR UPDATE SKIP LOCKED

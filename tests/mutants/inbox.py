@@ -28,7 +28,7 @@ MUTANTS = {
          ["receive/test_never_lost.py::NeverLost::test_one_history"]),
         ("a differing duplicate in a list is dropped", [("src/inbox/redelivery.sql", "WHERE differs AND EXISTS", "WHERE false AND EXISTS")],
          ["receive/test_lists.py::Lists::test_one_key_twice"]),
-        ("two lists keep one variant at once", [("src/inbox/redelivery.sql", " AND EXISTS (SELECT FROM turn)", "")],
+        ("two lists keep one variant at once", [("src/inbox/redelivery.sql", " AND EXISTS (SELECT FROM variants_lock)", "")],
          ["receive/test_lists.py::Lists::test_concurrent_lists_keep_a_variant_once"]),
         ("a list scans the inbox for each element", [("src/inbox/duplicates.c", ".by_index = true};\n    struct db_params", ".by_index = false};\n    struct db_params")],
          ["receive/test_lists.py::Lists::test_redeliveries_are_found_by_index"]),

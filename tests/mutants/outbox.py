@@ -112,7 +112,7 @@ MUTANTS = {
          ["outbox/test_failure_isolation.py::Isolation::test_one_drain_gets_past_bad_messages"]),
         ("turns: concurrency = 1 counts one process", [("src/outbox/queue/turns.sql", "> now()) AS taken", "IS NULL) AS taken")],
          ["outbox/test_turns.py::Turns::test_killed_process_frees_the_turn_with_its_timeout"]),
-        ("turns: two claims take the turn at once", [("src/outbox/queue/turns.sql", "::integer, 47)", "::integer, pg_backend_pid())")],
+        ("turns: two claims take the turn at once", [("src/postgres/locks.sql", "::integer, 47", "::integer, pg_backend_pid()")],
          ["outbox/test_turns.py::Turns::test_claim_sees_a_lease_that_is_committed_while_it_waits"]),
         ("turns: a drain leaves what waits for the turn", [("src/outbox/dispatch.c", "turn_poll != 0", "turn_poll < 0")],
          ["outbox/test_turns.py::Turns::test_killed_process_frees_the_turn_with_its_timeout"]),

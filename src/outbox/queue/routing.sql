@@ -1,6 +1,7 @@
 -- Routing adds a message of the table outbox to the queue (hookonce_queue) of each sink that takes it. Filters look only
 -- at a message's kind: its aggregate type and event type. A message that no sink takes has published_at = 'infinity'.
 -- The notes at the top of sink_queue.sql apply here too.
+-- import: postgres/locks.sql
 
 -- name: routing_new
 -- Finds up to $most messages that need routing, oldest first, grouped by kind.
@@ -17,7 +18,9 @@ SELECT aggregate_type, event_type, array_agg(id), bool_and(sink IS NOT NULL), ma
 -- name: routing_lock
 -- Dispatchers route one at a time. Otherwise one with --drain could find all messages locked by another, and exit. This is a
 -- statement of its own, so that routing_enqueue sees what the lock's previous holder has routed.
-SELECT pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 18)
+SELECT pg_advisory_xact_lock(
+  -- include: lock_routing
+)
 
 -- name: routing_enqueue
 -- Adds messages to the queues of their sinks as new, and returns how many messages were routed.

@@ -1,5 +1,6 @@
 -- The schedule of a sink with concurrency = 1, which turns.h describes. The notes at the top of sink_queue.sql apply here too.
 -- import: outbox/queue/sink_queue.sql
+-- import: postgres/locks.sql
 
 -- part: turns_leases
 -- Whether an attempt has the turn at the sink "name", and whether a lease has expired. Null stands for false. If a process has
@@ -14,7 +15,9 @@ SELECT bool_or(least(available_at, turn_ends_at) > now()) AS taken, bool_or(avai
 -- name: turns_lock
 -- Precedes turns_decide and the claim in their transaction. It is a statement of its own, so that they see the lease of the
 -- lock's previous holder.
-SELECT pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 47)
+SELECT pg_advisory_xact_lock(
+  -- include: lock_turns
+)
 
 -- name: turns_decide
 -- Returns each sink that takes turns, with the name of its enum turn. Tells the claim, through a setting that ends with the

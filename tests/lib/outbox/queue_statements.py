@@ -9,7 +9,8 @@ TYPES = {int: "bigint", str: "text", list: "jsonb", dict: "jsonb"}
 
 
 def text_of(name):
-    files = "".join(file.read_text() for file in pathlib.Path(hook.ROOT, "src/outbox/queue").glob("*.sql"))
+    paths = [*pathlib.Path(hook.ROOT, "src/outbox/queue").glob("*.sql"), pathlib.Path(hook.ROOT, "src/postgres/locks.sql")]
+    files = "".join(path.read_text() for path in paths)
     text = re.search(r"^-- (?:name|part): %s\n(.*?)(?=^-- (?:name|part): |\Z)" % name, files, re.M | re.S)[1]
     return re.sub(r"(?m)^ *-- .*\n", "", re.sub(r"-- include: (\w+)", lambda match: text_of(match[1]), text))
 
