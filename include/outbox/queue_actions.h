@@ -28,8 +28,8 @@ struct queue_resend {
     bool replays;      /* a delivered one gets a new key, so that it is applied again */
 };
 
-/* Makes unfinished deliveries due, with a fresh count of attempts, and resends finished messages.
- */
+/* Makes unfinished deliveries due in their old places, with a fresh count of attempts, and resends
+ * finished messages. */
 enum status queue_retry(struct db *db, const char *ids, const char *sink,
                         const struct queue_resend *resend) MUST_CHECK;
 /* Discards deliveries. A dispatcher then unblocks those that wait for them. */

@@ -115,9 +115,10 @@ bool active_attempts_have_room(struct active_attempts *active)
     return collect_demands(active, 1);
 }
 
-/* Makes an attempt for each row of a claim, counts it in got, and moves its tier's cursor. */
+/* Makes an attempt for each row of a claim, counts it in got, and moves its tier's cursor.
+ * began: the clock_ms at which the claim started. */
 static enum status read_claim(struct active_attempts *active, const struct db_rows *rows,
-                              int64_t lease_until, int got[][TIERS], struct attempt **list)
+                              int64_t began, int got[][TIERS], struct attempt **list)
 {
     for (int row = 0; row < db_rows_count(rows); row++) {
         struct sink_claim *claim;
@@ -127,7 +128,8 @@ static enum status read_claim(struct active_attempts *active, const struct db_ro
 
         while (strcmp(active->conf->sinks[i].name, db_value(rows, row, CLAIM_SINK)) != 0)
             i++;
-        a = attempt_new(rows, row, &active->conf->sinks[i], lease_until);
+        a = attempt_new(rows, row, &active->conf->sinks[i],
+                        began + turns_lease_ms(active->policy, &active->conf->sinks[i]));
         if (a == NULL)
             return ST_NOMEM; /* the other rows are due again when their leases end */
         claim = &active->claims[i];
@@ -193,9 +195,6 @@ static bool note_claim(struct sink_scheduler *scheduler, struct sink_claim *clai
         return false;
     exhausted = end_claim(claim, got, began);
     turns_note_claim(&claim->turns, count > 0);
-    /* Such a claim may not have read the untried deliveries, so the cursor could skip some. */
-    if (conf_sink_takes_turns(scheduler->sink) && got[TIER_UNTRIED] == 0)
-        sink_claim_rewind(claim);
     if (turns_must_wait(&claim->turns)) {
         sink_scheduler_await_turn(scheduler, QUEUE_POLL_MS);
         return false;
@@ -220,8 +219,7 @@ static enum status claim_demands(struct active_attempts *active, struct attempt 
     status = sink_queue_claim(active->db, active->policy, active->conf, active->forwards.data,
                               active->claims, &rows);
     if (status == ST_OK)
-        status = read_claim(active, rows, began + active->policy->lease_seconds * INT64_C(1000),
-                            got, list);
+        status = read_claim(active, rows, began, got, list);
     db_rows_free(rows);
     for (int i = 0; status == ST_OK && i < active->conf->sink_count; i++)
         *starved |= note_claim(&active->schedulers[i], &active->claims[i], got[i], began);
@@ -266,11 +264,11 @@ static enum status apply_rates(struct active_attempts *active, struct attempt *l
     return status;
 }
 
-/* A turn goes on even if its probe cannot be started. */
+/* The attempt follows even if its probe cannot be started. */
 static void start_owed_probes(struct active_attempts *active)
 {
     for (int i = 0; i < active->conf->sink_count; i++) {
-        if (active->claims[i].turns.turn == TURN_NEEDS_PROBE) {
+        if (active->claims[i].turns.decision == TURN_NEEDS_PROBE) {
             turns_note_probe(&active->claims[i].turns);
             active->owes_probe = true;
         }
@@ -359,8 +357,8 @@ void active_attempts_refill(struct active_attempts *active)
  * database outage. */
 static bool renewal_due(const struct active_attempts *active, const struct attempt *a, int64_t by)
 {
-    return a->state == ATTEMPT_RUNNING && a->record == RECORD_PENDING &&
-           a->message.lease_until - active->policy->lease_seconds * INT64_C(2000) / 3 <= by;
+    return a->state == ATTEMPT_RUNNING && a->record == RECORD_PENDING && !turns_lease_suffices(a) &&
+           a->message.lease_until - turns_lease_ms(active->policy, a->sink) * 2 / 3 <= by;
 }
 
 /* If any lease is due for renewal, marks it and those that will be soon, and returns true. */
@@ -393,7 +391,7 @@ static enum status hold_destinations(struct active_attempts *active)
 }
 
 /* A failure costs only time, and must not keep the results from being recorded. */
-static void yield_turns(struct active_attempts *active)
+static void make_retries_yield(struct active_attempts *active)
 {
     for (const struct attempt *a = active->list; a != NULL; a = a->next) {
         int gap_ms;
@@ -435,15 +433,24 @@ static void prepare_next_claim(struct active_attempts *active, const struct atte
         sink_scheduler_notify(scheduler_of(active, a));
 }
 
+/* Returns until when an unrecorded result is kept: for the policy's whole lease, even if the turn
+ * is shorter. Until the delivery is claimed again, recording the result still prevents a repeat. */
+static int64_t kept_until(const struct active_attempts *active, const struct attempt *a)
+{
+    int64_t leased_at = a->message.lease_until - turns_lease_ms(active->policy, a->sink);
+
+    return leased_at + active->policy->lease_seconds * INT64_C(1000);
+}
+
 /* Logs and frees the finished attempts whose result is recorded. Also discards unrecorded results
- * whose lease ends by expired, a clock_ms. */
+ * that are not kept beyond expired, a clock_ms. */
 static void retire(struct active_attempts *active, int64_t expired)
 {
     struct attempt **link = &active->list, *a;
 
     while ((a = *link) != NULL) {
         if (a->state < ATTEMPT_ENDED ||
-            (a->record == RECORD_PENDING && a->message.lease_until > expired)) {
+            (a->record == RECORD_PENDING && kept_until(active, a) > expired)) {
             link = &a->next;
             continue;
         }
@@ -471,7 +478,7 @@ static void note_renewals(struct active_attempts *active, int64_t began)
     for (struct attempt *a = active->list; a != NULL; a = a->next) {
         if (a->state == ATTEMPT_RUNNING && a->record == RECORD_DONE) {
             a->record = RECORD_PENDING;
-            a->message.lease_until = began + active->policy->lease_seconds * INT64_C(1000);
+            a->message.lease_until = began + turns_renewal_ms(active->policy, a);
             sink_pool_renew(active->pool, a, a->message.lease_until);
         }
     }
@@ -510,7 +517,7 @@ static enum status record_results(struct active_attempts *active)
     if (status == ST_OK)
         status = forward_confirm(active->db, active->list, active->conf, active->notes);
     if (status == ST_OK) {
-        yield_turns(active);
+        make_retries_yield(active);
         status = sink_queue_record(active->db, active->policy, active->list);
     }
     if (status == ST_OK)

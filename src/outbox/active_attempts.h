@@ -21,7 +21,7 @@ struct active_attempts {
     int64_t next_recall;  /* clock_ms from which notes are read again */
     struct attempt *list; /* oldest first */
     int rerouting;   /* not 0 while an edit is applied to the queues: only forwards are claimed */
-    bool owes_probe; /* a failure or a turn calls for a probe */
+    bool owes_probe; /* a failure or a claim calls for a probe */
     bool progressed; /* a delivery has succeeded, or has had its first attempt */
     bool unrecorded; /* the last active_attempts_record left some results unrecorded */
     bool may_have_successors; /* a result may have made deliveries due; the caller resets this */

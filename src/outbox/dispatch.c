@@ -97,7 +97,7 @@ static bool awaits_turn(const struct dispatcher *d, const struct queue *q, int s
 {
     return d->active.schedulers[sink].turn_poll != 0 &&
            (!q->drain || q->until_ms != INT64_MAX || clock_ms() < d->began + TURN_PATIENCE_MS ||
-            d->active.claims[sink].turns.turn != TURN_TAKEN);
+            d->active.claims[sink].turns.decision != TURN_TAKEN);
 }
 
 /* Returns whether due messages are waiting only for a turn or a pause that is worth waiting for. */
@@ -408,7 +408,7 @@ bool dispatch_was_cut_short(const struct dispatcher *d, int64_t until_ms)
     bool progressed = d->active.progressed, has_more = clock_left(until_ms) == 0;
 
     for (int i = 0; i < d->active.conf->sink_count; i++) {
-        progressed |= d->active.claims[i].turns.turn == TURN_TAKEN;
+        progressed |= d->active.claims[i].turns.decision == TURN_TAKEN;
         has_more |= d->active.schedulers[i].rate_backlog;
     }
     return progressed && has_more;

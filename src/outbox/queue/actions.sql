@@ -16,7 +16,8 @@ SELECT FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) ORDER BY i
 
 -- name: queue_retry
 -- with: queue_action
--- Makes unfinished deliveries due, with a fresh count of attempts. A dead letter goes back into the line of its aggregate.
+-- Makes unfinished deliveries due, with a fresh count of attempts. Each gets its old place, or the events that have arrived
+-- since would overtake it. A dead letter goes back into the line of its aggregate.
 -- A head stays one, and what a filter withholds stays so. An earlier event may have waited for a lease that ends here.
 WITH unsettled AS (
   INSERT INTO hookonce_unsettled
@@ -25,7 +26,8 @@ WITH unsettled AS (
 )
 UPDATE hookonce_queue
    SET state = CASE WHEN state IN ('new', 'blocked') THEN state WHEN state = 'dead' AND order_key IS NOT NULL THEN 'new' ELSE 'pending' END,
-       attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL, outage = NULL, early_retries = 0
+       available_at = least(waiting_since, now()),
+       attempts = 0, lease_token = NULL, first_sent_at = NULL, outage = NULL, early_retries = 0
  WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND ($sink::text IS NULL OR sink = $sink) AND state <> 'withheld'
 
 -- name: queue_keep_deliveries

@@ -74,16 +74,16 @@ static void add_tiers(struct jsonbuild options, const struct sink_claim *claim)
     }
 }
 
-/* The retries get no cursor, because one that has its place back would be behind it. */
-static void add_turn(struct jsonbuild options, const struct conf_sink *sink,
-                     const struct sink_claim *claim)
+/* The tiers get no cursors. A delivery that has its place back, after a sign or an operator's
+ * retry, would be behind them. */
+static void add_undecided_tiers(struct jsonbuild options, const struct conf_sink *sink,
+                                const struct sink_claim *claim)
 {
     const int *wanted = claim->demand.of_tier;
 
     jsonbuild_number(options, "number", sink - sink->conf->sinks);
     turns_add_options(&claim->turns, sink, wanted[TIER_RETRIES] == 0, options);
-    add_cursor(add_tier(options, "untried", claim, TIER_UNTRIED, wanted[TIER_UNTRIED]),
-               &claim->cursors[TIER_UNTRIED]);
+    add_tier(options, "untried", claim, TIER_UNTRIED, wanted[TIER_UNTRIED]);
     add_tier(options, "retries", claim, TIER_RETRIES, 1);
 }
 
@@ -94,13 +94,14 @@ static void add_claim(struct jsonbuild root, const struct outbox_policy *policy,
 
     jsonbuild_number(options, "most", claim->demand.most);
     jsonbuild_number(options, "max_attempts", outbox_max_attempts(policy, sink));
+    jsonbuild_number(options, "lease_ms", turns_lease_ms(policy, sink));
     if (conf_sink_takes_turns(sink))
-        add_turn(options, sink, claim);
+        add_undecided_tiers(options, sink, claim);
     else
         add_tiers(options, claim);
 }
 
-static void add_lost(struct jsonbuild list, const struct db_rows *rows, int row)
+static void add_lost(struct jsonbuild list, const struct db_rows *rows, int row, int64_t lease_ms)
 {
     const struct jsonbuild lost = jsonbuild_object(list, NULL);
 
@@ -109,6 +110,7 @@ static void add_lost(struct jsonbuild list, const struct db_rows *rows, int row)
     jsonbuild_number(lost, "token", db_number(rows, row, CLAIM_LOST_TOKEN));
     jsonbuild_number(lost, "number", db_number(rows, row, CLAIM_NUMBER) - 1);
     jsonbuild_number(lost, "due_us", db_number(rows, row, CLAIM_DUE_US));
+    jsonbuild_number(lost, "lease_ms", lease_ms);
 }
 
 /* This is no part of the claim's statement, because every claim would pay for its size. */
@@ -121,30 +123,29 @@ static void record_lost(struct db *db, const struct outbox_policy *policy, const
 
     for (int row = 0; row < db_rows_count(rows); row++) {
         if (db_value(rows, row, CLAIM_LOST_TOKEN) != NULL) {
-            add_lost(list, rows, row);
+            const struct conf_sink *sink = conf_sink(conf, db_value(rows, row, CLAIM_SINK));
+
+            add_lost(list, rows, row, turns_lease_ms(policy, sink));
             any = true;
         }
     }
     if (any && !buf_failed(&json))
-        lost_attempts_record(db,
-                             SQL(sink_queue_lost, .attempts = JSON(json.data),
-                                 .lease_seconds = INT(policy->lease_seconds),
-                                 .error = TEXT(LOST_ATTEMPT_ERROR)),
-                             conf->drain_ms > 0);
+        lost_attempts_record(
+            db,
+            SQL(sink_queue_lost, .attempts = JSON(json.data), .error = TEXT(LOST_ATTEMPT_ERROR)),
+            conf->drain_ms > 0);
     buf_release(&json);
 }
 
 /* Runs the claim's transaction. It includes the statements for turns only if a sink needs them. */
-static enum status run_claim(struct db *db, const struct outbox_policy *policy,
-                             const struct conf *conf, const char *sinks, const char *forwards,
-                             struct sink_claim *claims, struct db_rows **rows)
+static enum status run_claim(struct db *db, const struct conf *conf, const char *sinks,
+                             const char *forwards, struct sink_claim *claims, struct db_rows **rows)
 {
     enum { LOCK, DECIDE, CLAIM, STATEMENTS };
     const struct db_statement statements[STATEMENTS] = {
         [LOCK] = {turns_lock_sql, NULL},
         [DECIDE] = {SQL(turns_decide, .sinks = JSON(sinks), .forwards = JSON(forwards))},
-        [CLAIM] = {SQL(sink_queue_claim, .sinks = JSON(sinks), .forwards = JSON(forwards),
-                       .lease_seconds = INT(policy->lease_seconds))}};
+        [CLAIM] = {SQL(sink_queue_claim, .sinks = JSON(sinks), .forwards = JSON(forwards))}};
     struct db_rows *results[STATEMENTS] = {NULL};
     int first = CLAIM;
     enum status status;
@@ -177,8 +178,7 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
         if (claims[i].demand.most > 0)
             add_claim(root, policy, &conf->sinks[i], &claims[i]);
     }
-    status = buf_failed(&json) ? ST_NOMEM
-                               : run_claim(db, policy, conf, json.data, forwards, claims, rows);
+    status = buf_failed(&json) ? ST_NOMEM : run_claim(db, conf, json.data, forwards, claims, rows);
     if (status == ST_OK)
         record_lost(db, policy, conf, *rows);
     buf_release(&json);

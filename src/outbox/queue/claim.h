@@ -27,7 +27,7 @@ void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up);
 /* One sink's part of a claim. */
 struct sink_claim {
     struct sink_demand demand;
-    struct sink_cursor cursors[TIERS];       /* not moved if demand.newest is set */
+    struct sink_cursor cursors[TIERS];       /* unused with demand.newest, and with turns */
     char served[TIERS][CONF_TENANT_MAX + 1]; /* the next claim starts after this tenant */
     struct turns turns;
 };
@@ -36,7 +36,7 @@ struct sink_claim {
 void sink_claim_rewind(struct sink_claim *claim);
 
 /* Claims what claims[i] asks for, for each sink of conf that is not held. A sink that takes
- * turns gets what turns.h allows, and has its turn set. forwards: JSON,
+ * turns gets what turns.h allows, and has its decision set. forwards: JSON,
  * with a member for each sink that names the endpoint which forwards to it, or is "". */
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const char *forwards,

@@ -56,10 +56,10 @@ SELECT of_tenant.*
 
 -- name: sink_queue_claim
 -- Leases due deliveries. One whose lease has expired is due again.
---   $sinks     {sink: {most, max_attempts, tiers: [{states, most, newest, served, and the members of its struct sink_cursor}]}}
+--   $sinks     {sink: {most, max_attempts, lease_ms, tiers: [{states, most, newest, served, and the members of its struct sink_cursor}]}}
 --              A tier has the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
---              served is the tenant that got the tier's last turn, or "".
---              A sink that takes turns has turn_ms, the length of a turn, and gets its tiers from turns_decide, under its number.
+--              served is the tenant that the tier has served last, or "".
+--              A sink that takes turns gets its tiers from turns_decide, under its number.
 --   $forwards  {sink: the endpoint that forwards to it, or ""}
 -- Returns the CLAIM_ columns of attempt.h.
 WITH held AS (
@@ -69,7 +69,7 @@ WITH held AS (
    WHERE name NOT IN (TABLE held)
      AND name NOT IN (SELECT key FROM jsonb_each_text($forwards) JOIN hookonce_pauses ON endpoint = value)
 ), due AS (
-  SELECT of_sink.*, (options ->> 'turn_ms')::float8 AS turn_ms FROM wanted, LATERAL (
+  SELECT of_sink.*, (options ->> 'lease_ms')::float8 AS lease_ms FROM wanted, LATERAL (
     SELECT of_tier.*
       FROM jsonb_to_recordset(coalesce(options -> 'tiers', nullif(current_setting('hookonce.tiers_' || (options ->> 'number'), true), '')::jsonb))
            AS tier (states text[], most integer, newest boolean, served text, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
@@ -78,10 +78,11 @@ WITH held AS (
      LIMIT (options ->> 'most')::integer) AS of_sink
 ), leased AS (
   -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
+  -- The lease starts with this statement, because the transaction may have waited for turns_lock.
+  -- Only for 1.6.0: its dispatchers would take the turn_ends_at of an earlier attempt to mean that the turn is free.
   UPDATE hookonce_queue
-     SET state = 'sending', attempts = attempts + 1, available_at = now() + make_interval(secs => $lease_seconds),
-         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now()),
-         turn_ends_at = clock_timestamp() + turn_ms * interval '1 millisecond'
+     SET state = 'sending', attempts = attempts + 1, available_at = statement_timestamp() + lease_ms * interval '1 millisecond',
+         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now()), turn_ends_at = NULL
     FROM due WHERE ctid = row_version
   RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, lost_token, failed_attempt, last_error,
             unconfirmed_at, early_retries, order_key, tenant
@@ -103,10 +104,11 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
 
 -- name: sink_queue_lost
 -- Adds the attempts whose expired leases a claim has taken over to the history. Returns the rows for lost_attempts.h.
---   $attempts [{id, name, token, number, due_us}]: the message, the sink, and the attempt's token, number and end of lease
+--   $attempts [{id, name, token, number, due_us, lease_ms}]: the message, the sink, the attempt's token and number, and the
+--             end and length of its lease
 WITH lost AS (
-  SELECT given.*, least(greatest(expired_at - make_interval(secs => $lease_seconds), first_sent_at), expired_at) AS leased_at, expired_at
-    FROM jsonb_to_recordset($attempts) AS given (id bigint, name text, token bigint, number integer, due_us bigint),
+  SELECT given.*, least(greatest(expired_at - lease_ms * interval '1 millisecond', first_sent_at), expired_at) AS leased_at, expired_at
+    FROM jsonb_to_recordset($attempts) AS given (id bigint, name text, token bigint, number integer, due_us bigint, lease_ms float8),
          LATERAL (SELECT first_sent_at, timestamptz 'epoch' + due_us * interval '1 microsecond' AS expired_at
                     FROM hookonce_queue WHERE message_id = id AND sink = name OFFSET 0) AS delivery
    WHERE number > 0

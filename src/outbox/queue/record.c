@@ -106,7 +106,7 @@ static void add_attempt(struct jsonbuild root, const struct attempt *a,
     jsonbuild_number(out, "id", a->row);
     add_flag(out, "takes_turns", conf_sink_takes_turns(a->sink));
     if (a->state == ATTEMPT_RUNNING)
-        add_unfinished(out, a, "running", policy->lease_seconds);
+        add_unfinished(out, a, "running", (double)turns_renewal_ms(policy, a) / 1000);
     else if (a->state == ATTEMPT_RETURNED)
         add_unfinished(out, a, "returned", 0);
     else

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-enum { PROBES_MAX = 100 }; /* at a time; among more destinations, they take turns */
+enum { PROBES_MAX = 100 }; /* at a time; further destinations get theirs next time */
 
 static void report(const struct db *db, enum status status)
 {

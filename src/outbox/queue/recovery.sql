@@ -23,7 +23,7 @@ SELECT count(*) FROM early
 -- name: recovery_take_probes
 -- Returns the sink and the tenant of the destinations to probe now, among those of $sinks, {sink: whether it probes first}.
 -- A sink that probes first (turns.h) gets no probe during an attempt, whose delivery would miss the sign. For the others,
--- 50 seconds let each run of a cron job take its turn. failing finds each destination with one index look-up.
+-- 50 seconds let each run of a cron job send one. failing finds each destination with one index look-up.
 -- The status of a destination that no longer fails is forgotten, or the first probe of its next outage could be a sign.
 WITH RECURSIVE failing (destination) AS (
   SELECT ''

@@ -10,7 +10,8 @@
 enum {
     /* One place may be lost to a false sign. More would let bad events delay other retries. */
     PLACES = 2,
-    /* A turn lasts this much longer than the timeout, for the time between claim and request. */
+    /* A turn lasts this much longer than the timeout, to start the request and record its result.
+     */
     TURN_SLACK_MS = 5000,
     YIELD_FACTOR = 4,
     /* Attempts that follow each other this closely share the probe of a route that is down. A
@@ -25,6 +26,34 @@ enum {
 };
 
 #define MEAN_JITTER 0.75
+
+/* Leases */
+
+/* work_ms: for how long the attempt may still run. */
+static int64_t lease_for(const struct outbox_policy *policy, const struct conf_sink *sink,
+                         int64_t work_ms)
+{
+    int64_t usual = policy->lease_seconds * INT64_C(1000), turn = work_ms + TURN_SLACK_MS;
+
+    return conf_sink_takes_turns(sink) && turn < usual ? turn : usual;
+}
+
+int64_t turns_lease_ms(const struct outbox_policy *policy, const struct conf_sink *sink)
+{
+    return lease_for(policy, sink, sink->timeout_ms);
+}
+
+int64_t turns_renewal_ms(const struct outbox_policy *policy, const struct attempt *a)
+{
+    return lease_for(policy, a->sink, clock_left(a->since + a->sink->timeout_ms));
+}
+
+/* The claim has used some of the slack. Half of it must be left for recording the result. */
+bool turns_lease_suffices(const struct attempt *a)
+{
+    return conf_sink_takes_turns(a->sink) &&
+           a->message.lease_until >= a->since + a->sink->timeout_ms + TURN_SLACK_MS / 2;
+}
 
 /* Claims */
 
@@ -47,7 +76,6 @@ void turns_add_options(const struct turns *t, const struct conf_sink *sink, bool
                  {"backlog", t->busy_since != 0 && now - t->busy_since >= QUEUE_POLL_MS},
                  {"spaced", spaced}};
 
-    jsonbuild_number(options, "turn_ms", (int64_t)sink->timeout_ms + TURN_SLACK_MS);
     jsonbuild_number(options, "places", PLACES);
     for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
         if (flags[i].is_set)
@@ -57,31 +85,32 @@ void turns_add_options(const struct turns *t, const struct conf_sink *sink, bool
 
 void turns_read(struct turns *t, const struct conf_sink *sink, const struct db_rows *decided)
 {
-    enum { SINK, TURN };
+    enum { SINK, DECISION };
     static const char *const names[TURN_KINDS] = {
         [TURN_FREE] = "free",   [TURN_IDLE] = "idle",       [TURN_PROBED] = "probed",
         [TURN_TAKEN] = "taken", [TURN_PROBING] = "probing", [TURN_NEEDS_PROBE] = "needs_probe"};
 
-    t->turn = TURN_FREE;
+    t->decision = TURN_FREE;
     for (int row = 0; decided != NULL && row < db_rows_count(decided); row++) {
-        for (enum turn turn = 0; turn < TURN_KINDS; turn++) {
+        for (enum turns_decision kind = 0; kind < TURN_KINDS; kind++) {
             if (strcmp(db_value(decided, row, SINK), sink->name) == 0 &&
-                strcmp(db_value(decided, row, TURN), names[turn]) == 0)
-                t->turn = turn;
+                strcmp(db_value(decided, row, DECISION), names[kind]) == 0)
+                t->decision = kind;
         }
     }
 }
 
 bool turns_must_wait(const struct turns *t)
 {
-    return t->turn == TURN_TAKEN || t->turn == TURN_PROBING || t->turn == TURN_NEEDS_PROBE;
+    return t->decision == TURN_TAKEN || t->decision == TURN_PROBING ||
+           t->decision == TURN_NEEDS_PROBE;
 }
 
 /* A probe stays good while the due deliveries cannot be claimed, as when their tenant is paused.
  * Otherwise a drain would go on probing for them. */
 void turns_note_claim(struct turns *t, bool got)
 {
-    if (got || (t->turn != TURN_PROBING && t->turn != TURN_PROBED))
+    if (got || (t->decision != TURN_PROBING && t->decision != TURN_PROBED))
         t->probed_until = t->series_until = 0;
     if (got && t->busy_since == 0)
         t->busy_since = clock_ms();
@@ -92,8 +121,8 @@ void turns_note_claim(struct turns *t, bool got)
 void turns_note_probe(struct turns *t)
 {
     t->probed_until = clock_ms() + OWN_PROBE_MS;
-    if (t->turn == TURN_NEEDS_PROBE)
-        t->turn = TURN_PROBING;
+    if (t->decision == TURN_NEEDS_PROBE)
+        t->decision = TURN_PROBING;
 }
 
 void turns_note_result(struct turns *t)

@@ -1,7 +1,7 @@
 /* turns.h: the schedule of a sink with concurrency = 1, which gets one attempt at a time from all
- * processes together. A failed delivery steps out of the line until its retry is due. A sign of
- * recovery (recovery.h) gives it its old place back, at most twice.
- * - An attempt has the turn until its result is recorded, or its timeout has passed.
+ * processes together. The turn is that attempt's lease. A failed delivery steps out of the line
+ * until its retry is due. A sign of recovery (recovery.h) gives it its place back, at most twice.
+ * - If a turn ends without a result, as after a kill, the same delivery gets the next one.
  * - Due retries go before untried deliveries, which arrived later. The backoff has no jitter.
  * - While failed deliveries await a sign, a probe precedes the attempt. Otherwise the delivery that
  *   discovers the repair would overtake them all.
@@ -14,11 +14,12 @@
 
 #include "common/jsonbuild.h"
 #include "outbox/attempt.h"
+#include "outbox/dispatch.h"
 
 #define TURNS_PROBE_WAIT_MS 2000 /* the longest that an attempt waits for a probe */
 
 /* What turns_decide (turns.sql) has found before a claim. */
-enum turn {
+enum turns_decision {
     TURN_FREE,        /* no delivery awaits a sign; or the sink does not take turns */
     TURN_IDLE,        /* nothing is due, or the sink is held */
     TURN_PROBED,      /* the last probe is recent enough */
@@ -30,7 +31,7 @@ enum turn {
 
 /* What one process knows about one sink. Zeroed at first. Times are clock_ms. */
 struct turns {
-    enum turn turn;
+    enum turns_decision decision;
     int64_t probed_until; /* it has started a probe for its next attempt, which needs no other */
     int64_t series_until; /* its next attempt directly follows another attempt or a probe */
     int64_t busy_since;   /* no claim since then has found the queue empty; 0: the last one has */
@@ -38,11 +39,19 @@ struct turns {
     int64_t known_until;  /* a failure with that status calls for no other */
 };
 
+/* Returns the length of a new lease at any sink. That is the policy's, but a turn holds up the
+ * whole sink, and so ends soon after the attempt's timeout at the latest. */
+int64_t turns_lease_ms(const struct outbox_policy *policy, const struct conf_sink *sink) MUST_CHECK;
+/* The same for a running attempt's lease, if it is renewed now. */
+int64_t turns_renewal_ms(const struct outbox_policy *policy, const struct attempt *a) MUST_CHECK;
+/* Returns whether a running attempt has a turn that outlasts its timeout, and needs no renewal. */
+bool turns_lease_suffices(const struct attempt *a) MUST_CHECK;
+
 /* Adds the members that turns_decide reads to a sink's options for a claim. spaced: the scheduler
  * is leaving a gap between retries. */
 void turns_add_options(const struct turns *t, const struct conf_sink *sink, bool spaced,
                        struct jsonbuild options);
-/* Reads the sink's turn from the result of turns_decide, which may be NULL. */
+/* Reads the sink's decision from the result of turns_decide, which may be NULL. */
 void turns_read(struct turns *t, const struct conf_sink *sink, const struct db_rows *decided);
 /* Returns whether deliveries are due, although the claim could take none. */
 bool turns_must_wait(const struct turns *t) MUST_CHECK;

@@ -3,9 +3,9 @@
 -- import: postgres/locks.sql
 
 -- part: turns_leases
--- Whether an attempt has the turn at the sink "name", and whether a lease has expired. Null stands for false. If a process has
--- died, its turn ends long before its lease.
-SELECT bool_or(least(available_at, turn_ends_at) > now()) AS taken, bool_or(available_at <= now()) AS expired FROM hookonce_queue
+-- Whether an attempt has the turn at the sink "name", and whether one was interrupted: its lease has ended without a result.
+-- Null stands for false.
+SELECT bool_or(available_at > now()) AS taken, bool_or(available_at <= now()) AS interrupted FROM hookonce_queue
  WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state) = (name, 'sending')
 
 -- part: turns_may_probe
@@ -20,73 +20,119 @@ SELECT pg_advisory_xact_lock(
 )
 
 -- name: turns_decide
--- Returns each sink that takes turns, with the name of its enum turn. Tells the claim, through a setting that ends with the
--- transaction, which of the sink's tiers to read, and in which order. The parameters are those of sink_queue_claim.
--- Such a sink has these options in place of "tiers":
+-- Decides for each sink that takes turns whether the claim may take the turn, and for which kind of delivery. Returns the sink
+-- and the name of its enum turns_decision. The parameters are those of sink_queue_claim, but such a sink has these options in
+-- place of "tiers":
+--   number            identifies the sink in step 8
 --   untried, retries  the two tiers
 --   places            how often a delivery gets its place back
 --   probes            a probe precedes its attempts
 --   probed, series    as in struct turns
 --   backlog           this process has been sending without a break
 --   spaced            this process is leaving a gap between retries
-SELECT name, turn, set_config('hookonce.tiers_' || (options ->> 'number'), CASE
-         WHEN turn NOT IN ('free', 'probed') THEN '[]'
-         WHEN retries_yield_until > now() AND options ? 'spaced' THEN jsonb_build_array(options -> 'untried')
-         -- A retry that is not in its old place will probably fail if it has spent its places, or if another has just failed. It
-         -- then goes first only in a backlog, where it would starve. Otherwise short runs could send nothing but such retries.
-         WHEN (retries_yield_until > now()) IS NOT TRUE AND (expired OR (
-                SELECT (available_at <= now() OR tenant <> '')
-                       AND (options ? 'backlog' OR available_at <= waiting_since
-                            OR early_retries < (options ->> 'places')::integer AND (retries_yield_until > now() - interval '30 seconds') IS NOT TRUE)
-                  FROM hookonce_queue WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state) = (name, 'retrying')
-                 ORDER BY tenant, available_at LIMIT 1))
-           THEN jsonb_build_array(options -> 'retries', options -> 'untried')
-         ELSE jsonb_build_array(options -> 'untried', options -> 'retries') END::text, true) IS NULL
-  FROM jsonb_each($sinks) AS given (name, options)
-       LEFT JOIN LATERAL (SELECT probed_at, probe_status, probe_awaited_until, retries_yield_until FROM hookonce_sinks
-                           WHERE name = given.name OFFSET 0) AS s ON true, LATERAL (
-         -- include: turns_leases
-       ) AS leases, LATERAL (
-       SELECT CASE
-         WHEN taken IS NOT TRUE AND (
-                SELECT true FROM hookonce_queue WHERE options ? 'probes' AND outage = name AND lease_token IS NULL LIMIT 1) IS NULL THEN 'free'
-         WHEN (SELECT true FROM hookonce_queue
-                WHERE state IN ('pending', 'sending', 'retrying') AND sink = name AND available_at <= now() LIMIT 1) IS NULL
-           OR (SELECT true FROM hookonce_pauses WHERE endpoint = $forwards ->> name) OR name = ANY (ARRAY(
-                -- include: sink_queue_held
-              )) THEN 'idle'
-         WHEN taken THEN 'taken'
-         WHEN probe_awaited_until > now() THEN 'probing'
-         -- A server that was down may have recovered since its probe, however recent that is, so only a series shares that probe.
-         -- If it was up, the failures are probably those of bad events, and frequent probes would only slow a series down.
-         WHEN options ? 'probed' OR now() - probe_awaited_until < CASE
-                WHEN probe_status BETWEEN 1 AND 499 AND options ? 'series' THEN interval '10 seconds'
-                WHEN probe_status BETWEEN 1 AND 499 OR options ? 'series' THEN interval '1 second' END THEN 'probed'
-         WHEN
-           -- include: turns_may_probe
-           THEN 'needs_probe'
-         ELSE 'probing' END OFFSET 0) AS decided (turn)
- WHERE options ? 'turn_ms'
+-- Each step adds its answer to the sink's row. PostgreSQL merges the steps, and runs a subquery in a select list only when a
+-- CASE needs its answer. So a healthy sink does not pay for step 3.
+
+-- 1. Which sinks take turns, and what have the processes stored about their probes and retries?
+WITH sinks AS (
+  SELECT name, options, stored.*
+    FROM jsonb_each($sinks) AS given (name, options)
+         LEFT JOIN LATERAL (SELECT probed_at, probe_status, probe_awaited_until, retries_yield_until FROM hookonce_sinks
+                             WHERE name = given.name OFFSET 0) AS stored ON true
+   WHERE NOT options ? 'tiers'
+
+-- 2. What could the next attempt have to wait for? Another attempt, or a probe on behalf of deliveries that await a sign.
+), obstacles AS (
+  SELECT *, (SELECT true FROM hookonce_queue WHERE options ? 'probes' AND outage = name AND lease_token IS NULL LIMIT 1) AS awaits_sign
+    FROM sinks, LATERAL (
+           -- include: turns_leases
+         ) AS leases
+
+-- 3. Is there anything to send? If not, a drain need not wait, and no probe goes out.
+), demand AS (
+  SELECT *, (SELECT true FROM hookonce_queue
+              WHERE state IN ('pending', 'sending', 'retrying') AND sink = name AND available_at <= now() LIMIT 1) AS has_due,
+         (SELECT true FROM hookonce_pauses WHERE endpoint = $forwards ->> name) OR name = ANY (ARRAY(
+           -- include: sink_queue_held
+         )) AS is_held
+    FROM obstacles
+
+-- 4. For how long does the last probe count? A server that was down may have recovered since its probe, however recent that
+--    is, so only a series shares that probe. If it was up, the failures are probably those of bad events, and frequent probes
+--    would only slow a series down.
+), last_probe AS (
+  SELECT *, CASE WHEN was_up AND options ? 'series' THEN interval '10 seconds'
+                 WHEN was_up OR options ? 'series' THEN interval '1 second' END AS probe_lifetime
+    FROM demand, LATERAL (SELECT probe_status BETWEEN 1 AND 499) AS server (was_up)
+
+-- 5. May the claim take the turn? It may after "free" and "probed". OFFSET 0 makes PostgreSQL decide this only once.
+), decided AS (
+  SELECT name, options, interrupted, retries_yield_until, CASE
+           WHEN taken IS NOT TRUE AND awaits_sign IS NOT TRUE THEN 'free'
+           WHEN has_due IS NOT TRUE OR is_held THEN 'idle'
+           WHEN taken THEN 'taken'
+           WHEN probe_awaited_until > now() THEN 'probing'
+           WHEN options ? 'probed' OR now() - probe_awaited_until < probe_lifetime THEN 'probed'
+           WHEN
+             -- include: turns_may_probe
+             THEN 'needs_probe'
+           ELSE 'probing' END AS decision
+    FROM last_probe AS s OFFSET 0
+
+-- 6. Does the first retry deserve to go before the untried deliveries? One that is not in its old place will probably fail if
+--    it has spent its places, or if another has just failed. It then goes first only in a backlog, where it would starve.
+--    Otherwise short runs could send nothing but such retries.
+), first_retry AS (
+  SELECT *, (
+           SELECT may_be_due AND (is_in_place OR has_places AND follows_failure IS NOT TRUE OR options ? 'backlog')
+             FROM hookonce_queue, LATERAL (
+                    -- Only the first tenant is read, and another tenant's retry may be due.
+                    SELECT available_at <= now() OR tenant <> '' AS may_be_due,
+                           available_at <= waiting_since AS is_in_place,
+                           early_retries < (options ->> 'places')::integer AS has_places,
+                           retries_yield_until > now() - interval '30 seconds' AS follows_failure) AS retry
+            WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state) = (name, 'retrying')
+            ORDER BY tenant, available_at LIMIT 1) AS retry_leads
+    FROM decided
+
+-- 7. In which order does the claim read the tiers? An interrupted delivery has not failed, so it is still at the front.
+), ordered AS (
+  SELECT *, CASE WHEN interrupted THEN jsonb_build_array(retries || '{"states": ["sending"]}') ELSE '[]' END
+         || CASE WHEN retries_yield AND options ? 'spaced' THEN jsonb_build_array(untried)
+                 WHEN retries_yield IS NOT TRUE AND retry_leads THEN jsonb_build_array(retries, untried)
+                 ELSE jsonb_build_array(untried, retries) END AS tiers
+    FROM first_retry, LATERAL (
+           SELECT options -> 'untried' AS untried, options -> 'retries' AS retries, retries_yield_until > now() AS retries_yield) AS named
+)
+
+-- 8. Tell the claim. It is sent in the same round trip, so it gets the tiers through a setting that ends with the transaction.
+SELECT name, decision, set_config('hookonce.tiers_' || (options ->> 'number'),
+                                  CASE WHEN decision IN ('free', 'probed') THEN tiers::text ELSE '[]' END, true) IS NULL
+  FROM ordered
 
 -- name: turns_yield
+-- Lets the sink's untried deliveries go before its retries for $ms.
 INSERT INTO hookonce_sinks (name, retries_yield_until) VALUES ($sink, now() + $ms * interval '1 millisecond')
     ON CONFLICT (name) DO UPDATE SET retries_yield_until = excluded.retries_yield_until
 
 -- name: turns_restore_places
 -- Acts on a sign for up to $most deliveries. Returns how many it has read, and how many of those it has moved.
--- A delivery's first $places early retries start from its old place; the others are as in recovery_bring_forward. A short
--- backoff is cut only for a delivery with fewer than $hurries_below attempts.
--- A delivery that is not moved stops awaiting a sign too, or every success would read it again.
--- After a probe's sign, the retries are expected to succeed, so they no longer yield. That must be in this transaction,
--- because other processes claim as soon as no delivery awaits a sign.
+
+-- 1. Do retries still yield? Not after a probe's sign, because they are then expected to succeed. That must change in this
+--    transaction, because other processes claim as soon as no delivery awaits a sign.
 WITH unyielding AS (
   UPDATE hookonce_sinks SET retries_yield_until = NULL WHERE name = $destination AND $from_probe
+
+-- 2. When is each waiting delivery due now? Its first $places early retries start from its old place; the others are as in
+--    recovery_bring_forward. A short backoff is cut only for a delivery with fewer than $hurries_below attempts.
 ), waiting AS (
   SELECT ctid AS row_version, CASE
            WHEN early_retries < $places AND (is_long OR available_at <= now() OR attempts < $hurries_below) THEN least(waiting_since, now())
            WHEN is_long THEN now() END AS due_at
     FROM hookonce_queue AS q, LATERAL (SELECT available_at > now() + make_interval(secs => $long_backoff)) AS backoff (is_long)
    WHERE outage = $destination AND lease_token IS NULL LIMIT $most FOR NO KEY UPDATE OF q SKIP LOCKED
+
+-- 3. Move them. A delivery that keeps its time stops awaiting a sign too, or every success would read it again.
 ), changed AS (
   UPDATE hookonce_queue
      SET available_at = coalesce(due_at, available_at), early_retries = early_retries + (due_at IS NOT NULL)::integer, outage = NULL
@@ -96,4 +142,5 @@ WITH unyielding AS (
 SELECT count(*), count(due_at) FROM changed
 
 -- name: turns_end_probe
+-- Lets the attempts that wait for the sink's probe go on.
 UPDATE hookonce_sinks SET probe_awaited_until = least(probe_awaited_until, now()) WHERE name = $sink

@@ -57,7 +57,7 @@ void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sin
     struct rlimit files;
 
     *scheduler = (struct sink_scheduler){
-        .sink = sink, .policy = policy, .retries_turn = clock_ms() + QUEUE_POLL_MS};
+        .sink = sink, .policy = policy, .retries_lead_at = clock_ms() + QUEUE_POLL_MS};
     if (sink->type == SINK_HTTP && !sink->concurrency_given &&
         getrlimit(RLIMIT_NOFILE, &files) == 0) {
         int64_t spare = (files.rlim_cur < INT32_MAX ? (int64_t)files.rlim_cur : INT32_MAX) / sinks;
@@ -205,7 +205,7 @@ static void choose_order(const struct sink_scheduler *scheduler, struct sink_dem
     demand->newest = demand->of_tier[TIER_UNTRIED] > 0 &&
                      (is_saturated(scheduler, now) ||
                       (gap_ms(&scheduler->tiers[TIER_UNTRIED]) > 0 && scheduler->newest_next));
-    if (scheduler->retries == 0 && now >= scheduler->retries_turn) {
+    if (scheduler->retries == 0 && now >= scheduler->retries_lead_at) {
         demand->order[0] = TIER_RETRIES;
         demand->order[1] = TIER_UNTRIED;
     }
@@ -239,7 +239,7 @@ void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_
     if (demand->of_tier[TIER_UNTRIED] > 0)
         scheduler->newest_next = !demand->newest;
     if (demand->order[0] == TIER_RETRIES && demand->of_tier[TIER_RETRIES] > 0)
-        scheduler->retries_turn = clock_ms() + QUEUE_POLL_MS;
+        scheduler->retries_lead_at = clock_ms() + QUEUE_POLL_MS;
     if (exhausted) {
         scheduler->next_poll = clock_ms() + scheduler->policy->poll_ms;
         scheduler->rate_backlog = false;
@@ -356,8 +356,8 @@ void sink_scheduler_ended(struct sink_scheduler *scheduler, struct attempt *a)
     if (scheduler->failures == FAILURES_DOWN)
         scheduler->next_poll = clock_ms() + DOWN_MS;
     if (!a->result.delivered && attempt_tier(a) == TIER_RETRIES)
-        scheduler->retries_turn =
-            greater(scheduler->retries_turn, clock_ms() + (int64_t)a->ms * RETRY_PAUSE_FACTOR);
+        scheduler->retries_lead_at =
+            greater(scheduler->retries_lead_at, clock_ms() + (int64_t)a->ms * RETRY_PAUSE_FACTOR);
 
     scheduler->responsive = attempt_hold_seconds(a) == 0 || attempt_tenant_destination(a) != NULL;
     if (!overtaken || !scheduler->responsive)

@@ -57,12 +57,12 @@ struct sink_scheduler {
     int64_t busy_since;              /* since when a slot is in use */
 
     struct tier_state tiers[TIERS];
-    bool newest_next;     /* during an outage, the next claim takes the newest message */
-    int64_t retries_turn; /* from then on, one claim takes retries first */
-    int64_t next_poll;    /* set after a claim that got less than it wanted */
-    int64_t rate_until;   /* until then the sink's rate allows no attempt */
-    bool rate_backlog;    /* messages are waiting for that time */
-    int64_t turn_poll;    /* not 0: messages wait for the sink's turn, which is tried again then */
+    bool newest_next;        /* during an outage, the next claim takes the newest message */
+    int64_t retries_lead_at; /* from then on, one claim takes retries first */
+    int64_t next_poll;       /* set after a claim that got less than it wanted */
+    int64_t rate_until;      /* until then the sink's rate allows no attempt */
+    bool rate_backlog;       /* messages are waiting for that time */
+    int64_t turn_poll; /* not 0: messages wait for the sink's turn, which is tried again then */
 };
 
 /* sinks: how many sinks share the process's file descriptors. */

@@ -76,6 +76,17 @@ class Places(Schedule):
         self.drain("--jobs", "2")
         self.assertEqual(self.requests(), ["a", "b"])
 
+    def test_success_of_another_type_is_a_sign(self) -> None:
+        """On a quiet site, updates have failed inside the route, where no probe sees the repair. Their cancellations arrive one by one.
+        Only the first may overtake, whether the backoff is short or long."""
+        for attempts, due_in in (6, 48), (10, 12 * MINUTE):
+            self.begin()
+            self.add_retries(["update1", "update2", "update3"], attempts, due_in)
+            for n in "123":
+                put(self.db, "cancel" + n, "Cancelled")
+                self.drain()
+            self.assertEqual(self.requests(), ["cancel1", "update1", "update2", "update3", "cancel2", "cancel3"], due_in)
+
     def test_two_places(self) -> None:
         self.begin()
         self.add_retries(["bad"], attempts=6, due_in=48)
@@ -193,3 +204,4 @@ class Cron(Schedule):
             self.hookonce("worker", *self.LINE)
             age(self.db, 5 * MINUTE)
         self.assertEqual(self.db.count("hookonce_forwards", "state = 'processed'"), 8)
+        self.assertEqual([request.headers["Hookonce-Event-Id"] for request in route.requests], ["evt_0"] * 8 + ["evt_%d" % n for n in range(8)])

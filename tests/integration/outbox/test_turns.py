@@ -7,7 +7,8 @@ import hook
 import pooler
 from dispatch_case import Dispatch, put
 from queue_statements import statement
-from simulated_time import HOUR, MINUTE, age
+from receiver import Handler
+from simulated_time import MINUTE, age
 
 
 class Turns(Dispatch):
@@ -100,12 +101,43 @@ class Turns(Dispatch):
         self.drain("--max-time", "2s")
         self.assertEqual(self.order, ["a"])
         self.assertLess(int(self.db.one(commits)) - before, 200, "the drain spins")
-        age(self.db, 3 * MINUTE + 2)
+        age(self.db, 3 * MINUTE + 5)
+        self.db.sql("UPDATE hookonce_sinks SET retries_yield_until = now() + interval '1 hour';"
+                    "UPDATE hookonce_queue SET first_sent_at = first_sent_at - interval '1 hour'")
+        began = self.db.one("SELECT available_at - interval '185 s' FROM hookonce_queue WHERE state = 'sending'")
         self.drain()
-        self.assertEqual(self.order, ["a", "b"], "the killed attempt keeps its lease")
-        age(self.db, HOUR)
+        self.assertEqual((self.order, self.published()), (["a", "a", "b"], 2))
+        self.assertEqual(self.db.sql("SELECT at FROM hookonce_attempts"), [(began,)])
+
+    @hook.long
+    def test_lease_that_is_shorter_than_the_timeout_is_renewed(self) -> None:
+        self.backlog("a", "concurrency = 1")
+        self.start_holder("--lease", "2s")
+        hook.wait_for(lambda: self.db.count("hookonce_queue", "attempts = 1 AND available_at - first_sent_at BETWEEN '3 s' AND '1 min'"))
+
+    def test_claim_clears_the_turn_of_the_previous_release(self) -> None:
+        """A dispatcher of 1.6.0 would otherwise send during this attempt."""
+        self.backlog("a", "concurrency = 1")
+        self.hookonce("outbox", "pause", "crm")
         self.drain()
-        self.assertEqual((self.order, self.published()), (["a", "b", "a"], 2))
+        self.db.sql("DELETE FROM hookonce_sinks; UPDATE hookonce_queue SET state = 'sending', attempts = 1, turn_ends_at = now()")
+        self.start_holder()
+        self.assertEqual(self.db.count("hookonce_queue", "least(available_at, turn_ends_at) > now()"), 1)
+
+    def test_manual_retry_keeps_the_place_beside_a_busy_dispatcher(self) -> None:
+        def respond(request: Handler) -> int:
+            self.answer(request)
+            if self.order[-1] == "c":
+                self.hookonce("outbox", "retry", "webhook:evt_a:A", "--yes")
+            return 500 if self.order == ["a"] else 200
+
+        self.backlog("abcde", "concurrency = 1", "max_attempts = 3")
+        self.db.sql("CREATE FUNCTION postpone() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.available_at := now() + '50 s'; RETURN NEW; END $$;"
+                    "CREATE TRIGGER postpone BEFORE UPDATE ON hookonce_queue FOR EACH ROW WHEN (NEW.state = 'retrying') EXECUTE FUNCTION postpone()")
+        self.route.answer = respond
+        self.gate.set()
+        self.drain()
+        self.assertEqual("".join(self.order), "abcade")
 
     @hook.long
     def test_late_routing_makes_no_claim_skip_a_message(self):

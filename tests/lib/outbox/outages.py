@@ -104,7 +104,7 @@ class Outages:
         sessions = "datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()"
         if all(process.poll() is not None for process in self.processes) and not self.db.count("pg_stat_activity", sessions):
             return True
-        names = self.db.sql("SELECT sink FROM hookonce_queue WHERE turn_ends_at > now() OR available_at <= to_timestamp(%f)" % due_by)
+        names = self.db.sql("SELECT sink FROM hookonce_queue WHERE state = 'sending' OR available_at <= to_timestamp(%f)" % due_by)
         busy = [site for site in self.sites if (site.name,) in names and site.hangs_until < self.clock.now()]
         if any(site.fault != "hanging" or not site.is_down for site in busy) or self.db.count("pg_stat_activity", sessions + " AND state <> 'idle'"):
             return False
@@ -125,8 +125,8 @@ class Outages:
             for site in self.sites:
                 site.repair()
         # In real time, a hanging request is recorded as failed before its turn ends.
-        self.db.sql("UPDATE hookonce_queue SET turn_ends_at = turn_ends_at + interval '{0} s', available_at = available_at + interval '{0} s'"
-                    " WHERE turn_ends_at > now()".format(time - self.time))
+        self.db.sql("UPDATE hookonce_queue SET available_at = available_at + interval '{0} s'"
+                    " WHERE state = 'sending' AND available_at > now()".format(time - self.time))
         self.clock.advance(time - self.time)
         self.time = time
         for length in lengths:

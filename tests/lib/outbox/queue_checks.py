@@ -4,12 +4,12 @@ import re
 
 import queue_site
 from queue_application import Plain
-from queue_schedule import DELIVERED, LEASE, REFUSED, TURN, Attempt
+from queue_schedule import DELIVERED, REFUSED, Attempt, lease_seconds
 
 DEFAULT_MAX_ATTEMPTS = 100
 DRAIN_SECONDS = 20
 PACED_FAILURES = 40  # after so many at a sink, the pacing of a dead receiver may end a drain or throttle a tenant
-HAS_TURN = "state = 'sending' AND least(available_at, turn_ends_at) > now()"  # a condition on hookonce_queue
+HAS_TURN = "state = 'sending' AND available_at > now()"  # a condition on hookonce_queue
 FINISHED = ("processed", "ignored")  # states in the view hookonce_forwards
 FAILED_ATTEMPT = re.compile(r"sink=(\w+) outcome=(?:failed|rests) message=\S*?(evt_\d+_\w)")
 
@@ -113,7 +113,7 @@ class CheckedSite(queue_site.Site):
 
     def ready(self, app):
         """The events that nothing but their schedule keeps from being sent to this application."""
-        turn_is_taken = self.takes_turns and (app.run.began < self.leased_until - LEASE + TURN or app.sink == self.hanging_sink)
+        turn_is_taken = self.takes_turns and (app.run.began < self.leased_until or app.sink == self.hanging_sink)
         if not app.schedule.is_open(app.run) or turn_is_taken:
             return []
         return [event for event in app.unfinished
@@ -181,7 +181,7 @@ class CheckedSite(queue_site.Site):
     def end_run(self, killed, complete):
         ended = self.clock.now()
         if killed:
-            self.leased_until = ended + LEASE
+            self.leased_until = ended + lease_seconds(self.takes_turns)
         for sink, name in FAILED_ATTEMPT.findall(self.printed()):
             if self.servers[sink].refuses:
                 app = self.app_of(sink, self.events[name])

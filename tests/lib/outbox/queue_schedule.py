@@ -5,7 +5,7 @@ at most five times each. A sign is a delivered message, or a probe whose status 
 outage. An unconfirmed success has the longest backoff at once.
 
 With concurrency = 1, the backoff has no jitter, a message's first two signs also cut a short backoff, and a probe may go out every
-second. The last attempt makes up for the early retries.
+second. The last attempt makes up for the early retries. The lease is the turn.
 
 Jitter, crashes and the order of concurrent results cannot be seen from outside. So the model keeps every state that a delivery
 can be in, and drops those that contradict what happens. It reports a fault when none is left."""
@@ -44,6 +44,10 @@ class Run:
         return [attempt for attempts in self.attempts.values() for attempt in attempts]
 
 
+def lease_seconds(takes_turns: bool) -> int:
+    return TURN if takes_turns else LEASE
+
+
 def can_recover(state):
     return state.movable and state.recoveries < RECOVERIES_MAX
 
@@ -53,6 +57,7 @@ class Schedule:
 
     def __init__(self, max_attempts, delay, takes_turns):
         self.max_attempts, self.delay, self.takes_turns = max_attempts, delay, takes_turns
+        self.lease = lease_seconds(takes_turns)
         self.states = {}  # by event
         self.paused = False
         self.held_until = self.free_from = 0  # after a 410, a 429 or a Retry-After; between the two, either may be true
@@ -139,7 +144,7 @@ class Schedule:
             if seconds or attempt.status == 429:
                 self.free_from = max(self.free_from, run.ended + (seconds or MINUTE))
         if run.killed:
-            self.free_from = max(self.free_from, run.ended + LEASE)
+            self.free_from = max(self.free_from, run.ended + self.lease)
 
     def faults_of_probes(self, run):
         if len(run.probes) > 1 + (run.ended - run.began) // (1 if self.takes_turns else PROBE_GAP_MIN):
@@ -207,7 +212,7 @@ class Schedule:
 
     def leased(self, state, run):
         """The attempt was counted, and has no result."""
-        return DEAD if state.attempts + 1 >= self.max_attempts else State(state.attempts + 1, state.recoveries, 0, run.ended + LEASE, False)
+        return DEAD if state.attempts + 1 >= self.max_attempts else State(state.attempts + 1, state.recoveries, 0, run.ended + self.lease, False)
 
     def faults_of_waiting(self, event, run):
         if self.is_overdue(event, run.began):

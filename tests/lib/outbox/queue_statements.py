@@ -25,4 +25,4 @@ def statement(name, **values):
 
 def claim_values(sink, most):
     tiers = [{"states": states, "most": most, "served": ""} for states in (["pending"], ["sending", "retrying"])]
-    return {"sinks": {sink: {"most": most, "max_attempts": 100, "tiers": tiers}}, "forwards": {}, "lease_seconds": 3600}
+    return {"sinks": {sink: {"most": most, "max_attempts": 100, "lease_ms": 3600000, "tiers": tiers}}, "forwards": {}}
