@@ -195,6 +195,9 @@ static bool note_claim(struct sink_scheduler *scheduler, struct sink_claim *clai
         return false;
     exhausted = end_claim(claim, got, began);
     turns_note_claim(&claim->turns, count > 0);
+    /* Such a claim may not have read the untried deliveries, so the cursor could skip some. */
+    if (conf_sink_takes_turns(scheduler->sink) && got[TIER_UNTRIED] == 0)
+        sink_claim_rewind(claim);
     if (turns_must_wait(&claim->turns)) {
         sink_scheduler_await_turn(scheduler, QUEUE_POLL_MS);
         return false;
@@ -427,7 +430,9 @@ static void prepare_next_claim(struct active_attempts *active, const struct atte
     turns_note_result(&claim_of(active, a)->turns);
     if (a->message.probe && turns_must_wait(&claim_of(active, a)->turns))
         sink_scheduler_await_turn(scheduler_of(active, a), 0);
-    if (a->state == ATTEMPT_RETURNED) /* it has its old place again */
+    /* A returned delivery has its old place again. So has one whose lease an operator's retry took.
+     */
+    if (a->state == ATTEMPT_RETURNED || a->record == RECORD_LEASE_LOST)
         sink_claim_rewind(claim_of(active, a));
     if (has_successors)
         sink_scheduler_notify(scheduler_of(active, a));

@@ -74,8 +74,7 @@ static void add_tiers(struct jsonbuild options, const struct sink_claim *claim)
     }
 }
 
-/* The tiers get no cursors. A delivery that has its place back, after a sign or an operator's
- * retry, would be behind them. */
+/* The retries get no cursor, because one that has its place back would be behind it. */
 static void add_undecided_tiers(struct jsonbuild options, const struct conf_sink *sink,
                                 const struct sink_claim *claim)
 {
@@ -83,7 +82,8 @@ static void add_undecided_tiers(struct jsonbuild options, const struct conf_sink
 
     jsonbuild_number(options, "number", sink - sink->conf->sinks);
     turns_add_options(&claim->turns, sink, wanted[TIER_RETRIES] == 0, options);
-    add_tier(options, "untried", claim, TIER_UNTRIED, wanted[TIER_UNTRIED]);
+    add_cursor(add_tier(options, "untried", claim, TIER_UNTRIED, wanted[TIER_UNTRIED]),
+               &claim->cursors[TIER_UNTRIED]);
     add_tier(options, "retries", claim, TIER_RETRIES, 1);
 }
 

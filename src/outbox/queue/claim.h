@@ -27,7 +27,7 @@ void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up);
 /* One sink's part of a claim. */
 struct sink_claim {
     struct sink_demand demand;
-    struct sink_cursor cursors[TIERS];       /* unused with demand.newest, and with turns */
+    struct sink_cursor cursors[TIERS];       /* not moved if demand.newest is set */
     char served[TIERS][CONF_TENANT_MAX + 1]; /* the next claim starts after this tenant */
     struct turns turns;
 };

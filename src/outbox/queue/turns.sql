@@ -23,7 +23,7 @@ SELECT pg_advisory_xact_lock(
 -- Decides for each sink that takes turns whether the claim may take the turn, and for which kind of delivery. Returns the sink
 -- and the name of its enum turns_decision. The parameters are those of sink_queue_claim, but such a sink has these options in
 -- place of "tiers":
---   number            identifies the sink in step 8
+--   number            identifies the sink in step 9
 --   untried, retries  the two tiers
 --   places            how often a delivery gets its place back
 --   probes            a probe precedes its attempts
@@ -65,9 +65,19 @@ WITH sinks AS (
                  WHEN was_up OR options ? 'series' THEN interval '1 second' END AS probe_lifetime
     FROM demand, LATERAL (SELECT probe_status BETWEEN 1 AND 499) AS server (was_up)
 
--- 5. May the claim take the turn? It may after "free" and "probed". OFFSET 0 makes PostgreSQL decide this only once.
+-- 5. May the claim use its cursor? Not while an untried delivery has an error: an operator has retried it, so it is in its old
+--    place, which the cursor has passed. The query has no literal state and no sink, so that it stops at the first entry of the
+--    small index hookonce_queue_attempted.
+), cursor_checked AS (
+  SELECT *, CASE WHEN (SELECT true FROM hookonce_queue
+                        WHERE state = ANY ((options #>> '{untried,states}')::text[]) AND last_error IS NOT NULL LIMIT 1)
+                 THEN (options -> 'untried') - '{due_us,after_id,caught_up}'::text[]
+                 ELSE options -> 'untried' END AS untried
+    FROM last_probe
+
+-- 6. May the claim take the turn? It may after "free" and "probed". OFFSET 0 makes PostgreSQL decide this only once.
 ), decided AS (
-  SELECT name, options, interrupted, retries_yield_until, CASE
+  SELECT name, options, untried, interrupted, retries_yield_until, CASE
            WHEN taken IS NOT TRUE AND awaits_sign IS NOT TRUE THEN 'free'
            WHEN has_due IS NOT TRUE OR is_held THEN 'idle'
            WHEN taken THEN 'taken'
@@ -77,9 +87,9 @@ WITH sinks AS (
              -- include: turns_may_probe
              THEN 'needs_probe'
            ELSE 'probing' END AS decision
-    FROM last_probe AS s OFFSET 0
+    FROM cursor_checked AS s OFFSET 0
 
--- 6. Does the first retry deserve to go before the untried deliveries? One that is not in its old place will probably fail if
+-- 7. Does the first retry deserve to go before the untried deliveries? One that is not in its old place will probably fail if
 --    it has spent its places, or if another has just failed. It then goes first only in a backlog, where it would starve.
 --    Otherwise short runs could send nothing but such retries.
 ), first_retry AS (
@@ -95,17 +105,16 @@ WITH sinks AS (
             ORDER BY tenant, available_at LIMIT 1) AS retry_leads
     FROM decided
 
--- 7. In which order does the claim read the tiers? An interrupted delivery has not failed, so it is still at the front.
+-- 8. In which order does the claim read the tiers? An interrupted delivery has not failed, so it is still at the front.
 ), ordered AS (
   SELECT *, CASE WHEN interrupted THEN jsonb_build_array(retries || '{"states": ["sending"]}') ELSE '[]' END
          || CASE WHEN retries_yield AND options ? 'spaced' THEN jsonb_build_array(untried)
                  WHEN retries_yield IS NOT TRUE AND retry_leads THEN jsonb_build_array(retries, untried)
                  ELSE jsonb_build_array(untried, retries) END AS tiers
-    FROM first_retry, LATERAL (
-           SELECT options -> 'untried' AS untried, options -> 'retries' AS retries, retries_yield_until > now() AS retries_yield) AS named
+    FROM first_retry, LATERAL (SELECT options -> 'retries' AS retries, retries_yield_until > now() AS retries_yield) AS named
 )
 
--- 8. Tell the claim. It is sent in the same round trip, so it gets the tiers through a setting that ends with the transaction.
+-- 9. Tell the claim. It is sent in the same round trip, so it gets the tiers through a setting that ends with the transaction.
 SELECT name, decision, set_config('hookonce.tiers_' || (options ->> 'number'),
                                   CASE WHEN decision IN ('free', 'probed') THEN tiers::text ELSE '[]' END, true) IS NULL
   FROM ordered

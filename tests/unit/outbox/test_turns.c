@@ -1,0 +1,44 @@
+/* Guarantee 7: a killed attempt holds up a sink that takes turns only until just after its timeout.
+ */
+#include "common/clock.h"
+#include "outbox/queue/turns.h"
+
+#include <criterion/criterion.h>
+
+static const struct outbox_policy policy = {.lease_seconds = 250};
+
+static struct conf_sink sink_with(int concurrency, int timeout_ms)
+{
+    return (struct conf_sink){
+        .concurrency = concurrency, .concurrency_given = true, .timeout_ms = timeout_ms};
+}
+
+Test(turns, lease_is_the_turn)
+{
+    const struct conf_sink usual = sink_with(1, 15000), slow = sink_with(1, 600000),
+                           parallel = sink_with(2, 15000);
+
+    cr_assert_eq(turns_lease_ms(&policy, &usual), 20000);
+    cr_assert_eq(turns_lease_ms(&policy, &slow), 250000);
+    cr_assert_eq(turns_lease_ms(&policy, &parallel), 250000);
+}
+
+Test(turns, renewal_ends_soon_after_the_timeout)
+{
+    const struct conf_sink sink = sink_with(1, 600000);
+    struct attempt a = {.sink = &sink, .since = clock_ms()};
+
+    cr_assert_eq(turns_renewal_ms(&policy, &a), 250000);
+    a.since -= sink.timeout_ms;
+    cr_assert_eq(turns_renewal_ms(&policy, &a), 5000);
+}
+
+Test(turns, only_a_slow_claim_needs_a_renewal)
+{
+    const struct conf_sink sink = sink_with(1, 15000);
+    struct attempt a = {.sink = &sink, .since = 100, .message.lease_until = 20000};
+
+    cr_assert(turns_lease_suffices(&a));
+    a.since = 4000;
+    cr_assert_not(turns_lease_suffices(&a));
+}
