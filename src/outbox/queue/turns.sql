@@ -30,8 +30,8 @@ SELECT pg_advisory_xact_lock(
 --   probed, series    as in struct turns
 --   backlog           this process has been sending without a break
 --   spaced            this process is leaving a gap between retries
--- Each step adds its answer to the sink's row. PostgreSQL merges the steps, and runs a subquery in a select list only when a
--- CASE needs its answer. So a healthy sink does not pay for step 3.
+-- Each step adds its result to the sink's row. PostgreSQL merges the steps, and runs a subquery in a select list only when a
+-- CASE needs its result. So a healthy sink does not pay for step 3.
 
 -- 1. Which sinks take turns, and what have the processes stored about their probes and retries?
 WITH sinks AS (
