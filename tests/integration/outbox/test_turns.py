@@ -101,7 +101,7 @@ class Turns(Dispatch):
         self.drain("--max-time", "2s")
         self.assertEqual(self.order, ["a"])
         self.assertLess(int(self.db.one(commits)) - before, 200, "the drain spins")
-        age(self.db, 3 * MINUTE + 5)
+        age(self.db, 3 * MINUTE + 1)  # the next drain must wait for the rest of the turn
         self.db.sql("UPDATE hookonce_sinks SET retries_yield_until = now() + interval '1 hour';"
                     "UPDATE hookonce_queue SET first_sent_at = first_sent_at - interval '1 hour'")
         began = self.db.one("SELECT available_at - interval '185 s' FROM hookonce_queue WHERE state = 'sending'")
