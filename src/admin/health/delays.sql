@@ -7,7 +7,7 @@
 -- The monitor's role runs this, and may not read hookonce_attempts.
 WITH running AS (
   SELECT last_error, first_sent_at FROM hookonce_queue
-   WHERE (sink, state) = ($sink, 'sending') AND least(available_at, turn_ends_at) > now()
+   WHERE (sink, state) = ($sink, 'sending') AND available_at > now()
 ), ahead AS (
   -- published_at is null while another sink lacks the message.
   SELECT $sink = ANY (delivered_to) AS accepted, published_at FROM outbox WHERE id < $first_pending ORDER BY id DESC LIMIT $most
