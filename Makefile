@@ -82,7 +82,12 @@ MAKEFLAGS += --no-builtin-rules
 
 ##@ Build
 
-all: $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi ## build the programs
+all: $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi $(B)/hookonce-front.php ## build the programs
+
+# The front must work as a single file, so it gets a copy of the code with which hookonce.php starts a program.
+$(B)/hookonce-front.php: httpd-conf/packaging/front.in.php httpd-conf/hookonce.php | $(B)
+	{ sed '/@PROGRAMS@/,$$d' $<; sed -n '/--- Starting a program/,/--- Serving the request/p' httpd-conf/hookonce.php; \
+		sed '1,/@PROGRAMS@/d' $<; } > $@
 
 $(B)/hookonce.fcgi: $(B)/main/fcgi.o $(B)/hookonce.a
 	$(CC) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS)
@@ -210,6 +215,7 @@ sdk_files = $(sort $(shell find $(B)/sdk/$(1) -type f 2>/dev/null))
 CLUSTER_CODE = $(wildcard httpd-conf/cluster/*.py httpd-conf/cluster/*.sql)
 PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGIDIR)/hookonce.fcgi \
 	755:$(B)/hookonce-page.cgi:$(FCGIDIR)/hookonce-page.cgi \
+	644:$(B)/hookonce-front.php:$(PREFIX)/share/hookonce/hookonce-front.php \
 	644:$(B)/hookonce.bash:$(PREFIX)/share/bash-completion/completions/hookonce \
 	755:httpd-conf/cluster/hookonce-cluster.sh:$(PREFIX)/bin/hookonce-cluster \
 	$(foreach f,$(CLUSTER_CODE),644:$(f):$(FCGIDIR)/cluster/$(notdir $(f))) \

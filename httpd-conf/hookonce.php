@@ -5,11 +5,67 @@
 // The webhook URL is https://example.com/hookonce.php/webhooks/stripe
 // The dashboard is   https://example.com/hookonce.php/dashboard/
 
+// --- Starting a program. hookonce.php and hookonce-front.php have the same code for this.
+
 function find_program(string $name): string
 {
     $moved = dirname(__DIR__) . '/bin/' . basename($name);
     return @file_exists($moved) ? $moved : __DIR__ . "/cgi-bin/$name";
 }
+
+// Returns the variables with which a web server would start a CGI program for this request.
+function cgi_variables(string $body): array
+{
+    $variables = array_filter($_SERVER, 'is_string');
+    $variables['GATEWAY_INTERFACE'] = 'CGI/1.1';
+    // PHP may have got only a part of the body, or none, so the program needs the sender's own length.
+    // Under mod_fcgid, PHP does not know that length either.
+    $fcgid = PHP_SAPI == 'cgi-fcgi' && isset($variables['FCGI_ROLE']);
+    if (($variables['CONTENT_LENGTH'] ?? '') !== '') {
+        $variables += $fcgid ? [] : ['HTTP_CONTENT_LENGTH' => $variables['CONTENT_LENGTH']];
+    } elseif ($body !== '' || isset($variables['HTTP_TRANSFER_ENCODING'])) {
+        $variables['HTTP_TRANSFER_ENCODING'] = 'chunked'; // the program reads to the end
+    } else {
+        $variables['CONTENT_LENGTH'] = '0';
+    }
+    foreach (function_exists('getallheaders') ? getallheaders() : [] as $name => $value) {
+        if (strcasecmp($name, 'Authorization') == 0) { // Apache keeps it out of the variables
+            $variables['HTTP_AUTHORIZATION'] = $value;
+        }
+    }
+    if (isset($variables['PHP_AUTH_USER'], $variables['PHP_AUTH_PW'])) {
+        $login = base64_encode("$variables[PHP_AUTH_USER]:$variables[PHP_AUTH_PW]");
+        $variables += ['HTTP_AUTHORIZATION' => "Basic $login"];
+    }
+    return $variables;
+}
+
+// Returns the process, its input and its output.
+function start_program(string $program, array $variables): array
+{
+    if (!@is_executable($program)) {
+        throw new \RuntimeException("$program is missing or not executable (chmod 755)");
+    }
+    if (!function_exists('proc_open')) {
+        throw new \RuntimeException('this host does not let PHP run programs (proc_open)');
+    }
+    $process = @proc_open('exec ' . escapeshellarg($program), [['pipe', 'r'], ['pipe', 'w']], $pipes, '/', $variables);
+    if (!$process) {
+        throw new \RuntimeException("$program cannot be run");
+    }
+    return [$process, $pipes[0], $pipes[1]];
+}
+
+// Ends a program that has responded. With drain configured, its work continues in the background.
+function release_program($process): void
+{
+    if (function_exists('proc_terminate') && function_exists('proc_close')) {
+        proc_terminate($process); // otherwise proc_close would wait for that work
+        proc_close($process);
+    }
+}
+
+// --- Serving the request
 
 // Returns the password file that hookonce/cron has created in the home directory.
 function find_users(): string
@@ -20,7 +76,7 @@ function find_users(): string
     return dirname(__DIR__) . '/.hookonce.users'; // open_basedir may hide it from PHP
 }
 
-// The site's rewrite rules do not apply to this script, so it takes over their redirect to HTTPS.
+// If the site's rewrite rules are turned off for this script, it takes over their redirect to HTTPS.
 // hookonce/cron has the same test.
 function needs_https(): bool
 {
@@ -28,7 +84,8 @@ function needs_https(): bool
         if (preg_match('/on|https/i', $_SERVER[$name] ?? ''))
             return false;
     $rules = @file_get_contents(dirname(__DIR__) . '/.htaccess') . "\n" . @file_get_contents(__DIR__ . '/.htaccess');
-    return preg_match('/^\h*(RewriteRule|Redirect).*[\h"]https\\\\?:/mi', $rules)
+    return preg_match('/^\h*RewriteEngine\h+Off/mi', $rules)
+        && preg_match('/^\h*(RewriteRule|Redirect).*[\h"]https\\\\?:/mi', $rules)
         && preg_match('/^\h*(RewriteCond|<If).*(HTTPS|SSL|PORT|SCHEME|Proto|Visitor)\}/mi', $rules);
 }
 
@@ -41,23 +98,7 @@ function fail(string $why): void
 }
 
 $body = file_get_contents('php://input');
-$variables = array_filter($_SERVER, 'is_string');
-$variables['GATEWAY_INTERFACE'] = 'CGI/1.1';
-// PHP may have got only a part of the body, or none, so the program needs the sender's own length.
-// Under mod_fcgid, PHP does not know that length either.
-$fcgid = PHP_SAPI == 'cgi-fcgi' && isset($variables['FCGI_ROLE']);
-if (($variables['CONTENT_LENGTH'] ?? '') !== '')
-    $variables += $fcgid ? [] : ['HTTP_CONTENT_LENGTH' => $variables['CONTENT_LENGTH']];
-elseif ($body !== '' || isset($variables['HTTP_TRANSFER_ENCODING']))
-    $variables['HTTP_TRANSFER_ENCODING'] = 'chunked'; // the program reads to the end
-else
-    $variables['CONTENT_LENGTH'] = '0';
-foreach (function_exists('getallheaders') ? getallheaders() : [] as $name => $value)
-    if (strcasecmp($name, 'Authorization') == 0) // Apache keeps it out of the variables
-        $variables['HTTP_AUTHORIZATION'] = $value;
-if (isset($variables['PHP_AUTH_USER'], $variables['PHP_AUTH_PW']))
-    $variables += ['HTTP_AUTHORIZATION' => 'Basic ' . base64_encode("$variables[PHP_AUTH_USER]:$variables[PHP_AUTH_PW]")];
-
+$variables = cgi_variables($body);
 $program = find_program('hookonce.fcgi');
 $pages = $variables['REQUEST_METHOD'] == 'POST' ? '/do' : '/[^/]*|'; // any other POST is a delivery
 if (preg_match("~^/dashboard($pages)$~", $variables['PATH_INFO'] ?? '', $page)) {
@@ -69,16 +110,14 @@ if (preg_match("~^/dashboard($pages)$~", $variables['PATH_INFO'] ?? '', $page)) 
     $variables = ['HOOKONCE_USERS' => find_users(), 'PATH_INFO' => $page[1]] + $variables;
 }
 
-if (!is_executable($program))
-    fail("$program is missing or not executable (chmod 755)");
-if (!function_exists('proc_open'))
-    fail('this host does not let PHP run programs (proc_open)');
-$process = proc_open('exec ' . escapeshellarg($program), [['pipe', 'r'], ['pipe', 'w']], $pipes, '/', $variables);
-if (!$process)
-    fail("$program cannot be run");
-@fwrite($pipes[0], $body); // the program may reject a request without reading its body
-fclose($pipes[0]);
-$answer = explode("\r\n\r\n", stream_get_contents($pipes[1]), 2);
+try {
+    [$process, $input, $output] = start_program($program, $variables);
+} catch (RuntimeException $error) {
+    fail($error->getMessage());
+}
+@fwrite($input, $body); // the program may reject a request without reading its body
+fclose($input);
+$answer = explode("\r\n\r\n", stream_get_contents($output), 2);
 if (count($answer) != 2)
     fail("$program returned no response");
 
@@ -97,7 +136,4 @@ flush();
 foreach (['fastcgi_finish_request', 'litespeed_finish_request'] as $finish)
     if (function_exists($finish))
         $finish();
-if (function_exists('proc_terminate')) { // without it, proc_close would wait for that work
-    proc_terminate($process); // the work continues in the background
-    proc_close($process);
-}
+release_program($process);

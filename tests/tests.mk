@@ -232,8 +232,8 @@ check-types: lint-deps
 		"$$python" -m $(MYPY) --cache-dir=build-mypy/sdk src/sdk/python/hookonce src/sdk/python/webhook_marks
 
 # A one-file example both declares and runs code.
-PHP_SOURCES = $(filter %.php,$(GUIDES) $(SDK_SOURCES)) httpd-conf/hookonce-check.php
-check-php: lint-deps
+PHP_SOURCES = $(filter %.php,$(GUIDES) $(SDK_SOURCES)) httpd-conf/hookonce-check.php $(B)/hookonce-front.php
+check-php: lint-deps $(B)/hookonce-front.php
 	for f in $(PHP_SOURCES) httpd-conf/*.php tests/data/stacks/*.php; do php -l $$f || exit 1; done
 	phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects $(PHP_SOURCES)
 

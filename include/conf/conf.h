@@ -534,6 +534,8 @@ bool conf_is_url(const char *text) MUST_CHECK;
 void conf_print(struct conf *conf, struct buf *out);
 /* Returns the name of a mode: "sync", "async" or "auto". */
 const char *conf_mode_name(enum conf_mode mode);
+/* Returns the name of a rule: "off", "plain" or "front". */
+const char *conf_rule_name(enum conf_rule rule);
 /* Appends the help text of a key, once for each section that has it. The name "keys" selects all
  * keys. Returns false for an unknown key. */
 bool conf_explain(const char *name, struct buf *out) MUST_CHECK;

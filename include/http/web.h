@@ -45,6 +45,7 @@ struct web_response {
     char cache_control[128];   /* the Cache-Control header; "" if absent or longer */
     char event_id[512];        /* likewise Hookonce-Event-Id */
     char library[256];         /* likewise Hookonce-Library */
+    char front[64];            /* likewise Hookonce-Front */
     char trial[32];            /* likewise Hookonce-Trial */
     char cause[512];           /* likewise Hookonce-Error */
     struct buf body;           /* the caller releases it */

@@ -1,5 +1,6 @@
 #include "cli/health_report.h"
 
+#include "admin/rule_check.h"
 #include "common/clock.h"
 #include "common/user.h"
 #include "conf/session.h"
@@ -19,10 +20,22 @@ static void record_config_error(const char *path, struct health *health)
     conf_free(conf);
 }
 
+/* The tests have their own time limit, so they must not use up that of a site's process. */
+static void check_rules(const struct command *c, int seconds)
+{
+    if (c->site != NULL)
+        site_progress(SITE_STARTING, 0);
+    rule_check_due(c->conf);
+    if (c->site != NULL)
+        site_progress(SITE_STARTING, (seconds + 1) * 1000);
+}
+
 static void load_from_database(struct command *c, struct health *health, int seconds)
 {
     enum status status;
 
+    if (health->is_periodic && c->conf != NULL)
+        check_rules(c, seconds);
     c->db = conf_session(c->conf, c->url);
     if (c->db == NULL) {
         health_fail(health, c->conf, cmd_fail(ST_NOMEM, "out of memory"), "", "");

@@ -365,6 +365,7 @@ static enum status report_status(struct command *c)
 
     health_init(&health);
     read_thresholds(c, &health.thresholds);
+    health.is_periodic = format_of(c) == STATUS_CHECK;
     return health_report(c, &health, seconds_of(c), print_status);
 }
 

@@ -253,9 +253,7 @@ static void resolve_url(struct conf_reader *r, const char *key, const char *sche
         conf->alerts.wrong = value->error;
 }
 
-/* Returns the default directory for the alerts' state. It depends only on the path of the
- * configuration, so that all users find the same directory. */
-static const char *default_state(struct conf *conf)
+const char *conf_default_state(struct conf *conf)
 {
     char real[PATH_MAX], path[PATH_MAX + sizeof(".alerts")];
     const char *source = conf->source, *dot;
@@ -283,7 +281,7 @@ static void set_defaults(struct conf *conf, struct conf_alerts *alerts)
     if (alerts->state != NULL && conf_absolute_path(alerts->state, path))
         alerts->state = conf_keep(conf, path);
     else
-        alerts->state = default_state(conf);
+        alerts->state = conf_default_state(conf);
 }
 
 static void check_section(struct conf_reader *r, struct conf_alerts *alerts)

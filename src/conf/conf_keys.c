@@ -242,6 +242,11 @@ const char *conf_mode_name(enum conf_mode mode)
 static const struct conf_word rules[] = {
     {"off", RULE_NONE}, {"plain", RULE_PLAIN}, {"front", RULE_FRONT}, {NULL, 0}};
 
+const char *conf_rule_name(enum conf_rule rule)
+{
+    return conf_word_of(rules, (int)rule);
+}
+
 static const struct conf_word livemodes[] = {{"both", -1}, {"true", 1}, {"false", 0}, {"on", 1},
                                              {"off", 0},   {"yes", 1},  {"no", 0},    {NULL, 0}};
 

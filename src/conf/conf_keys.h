@@ -147,6 +147,9 @@ void conf_check_url(struct conf_reader *r, struct conf_endpoint *e);
 void conf_check_fronts(struct conf *conf);
 /* Resolves the connection string if it is written as env:NAME or file:PATH. */
 void conf_resolve_database(struct conf_reader *r);
+/* Returns the default directory for the alerts' state. It depends only on the path of the
+ * configuration, so that all users find the same directory. */
+const char *conf_default_state(struct conf *conf);
 /* Completes and checks [alerts], also after an error elsewhere. */
 void conf_check_alerts(struct conf_reader *r);
 /* Sets the keys of each endpoint's preset, except those that the file sets. */

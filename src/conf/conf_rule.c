@@ -47,6 +47,8 @@ static void check_rule(struct conf_reader *r, struct conf_endpoint *e)
         e->url = e->forwards.sinks[0]->url.text;
     if (e->url == NULL)
         conf_error(r, line, "rule needs the URL that the provider calls: add url = https://...");
+    if (r->target.conf->alerts.state == NULL) /* holds the result of the rule's test */
+        r->target.conf->alerts.state = conf_default_state(r->target.conf);
     if (e->rule == RULE_FRONT)
         check_front(r, e, line);
 }

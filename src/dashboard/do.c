@@ -4,6 +4,7 @@
 #include "action.h"
 #include "common/clock.h"
 #include "html.h"
+#include "rule.h"
 #include "snooze.h"
 
 #include <string.h>
@@ -32,6 +33,7 @@ static const struct action actions[] = {
     {"apply-variant", "variants apply", action_variant, .field = "id", .needs_note = true},
     {"ask", "reconcile", action_reconcile, .field = "id"},
     {"test", "selftest", action_selftest, .field = "address"},
+    {"check-rule", "doctor", action_check_rule, .field = "id"},
     {"migrate", "migrate", action_migrate, .field = NULL},
     {"snooze", "alerts snooze", action_snooze, 1, "code", .without_database = true},
     {"unsnooze", "alerts unsnooze", action_snooze, 0, "code", .without_database = true},

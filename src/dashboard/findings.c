@@ -40,6 +40,7 @@ static const struct finding_words {
     [FINDING_DELIVERIES_FAILED] = {"# {delivery|deliveries} to @ failed", "Failing"},
     [FINDING_DELIVERIES_REJECTED] = {"# request{|s} to @ {was|were} rejected", "Rejecting"},
     [FINDING_DELIVERIES_MISROUTED] = {"# request{|s} for @ went to the wrong URL", NULL},
+    [FINDING_RULE_FAILING] = {"The web server rule for @ does not work", NULL},
     [FINDING_RESPONSES_SLOW] = {"# response{|s} on @ {was|were} slow", NULL},
     [FINDING_ENDPOINT_SILENT] = {"Events have stopped arriving on @", NULL},
     [FINDING_ENDPOINT_GAP] = {"Events on @ may have been missed", NULL},

@@ -5,6 +5,7 @@
 #include "findings.h"
 #include "html.h"
 #include "origin.h"
+#include "rule.h"
 #include "ui.h"
 
 #include <inttypes.h>
@@ -199,13 +200,8 @@ static void add_test_form(struct page *p, const struct conf_endpoint *endpoint)
     buf_text(&p->html, "</div></details></form>");
 }
 
-static void add_endpoint(struct page *p, const struct health *health,
-                         const struct conf_endpoint *endpoint)
+static void add_registration(struct page *p, const struct conf_endpoint *endpoint)
 {
-    char title[HTML_PHRASE_MAX];
-
-    snprintf(title, sizeof(title), "endpoint %s", endpoint->name);
-    begin_line(p, title, accepts_requests(&health->findings, endpoint->name));
     buf_text(&p->html, "register this URL with the provider: <code class=\"copy\">");
     add_url(p, origin_public(p->request), endpoint);
     buf_text(&p->html, "</code>");
@@ -213,12 +209,27 @@ static void add_endpoint(struct page *p, const struct health *health,
         buf_text(&p->html,
                  "<br>It replaces your route's URL there: never register both. With a rule "
                  "that keeps the route's URL, register nothing.");
+}
+
+static void add_endpoint(struct page *p, const struct health *health,
+                         const struct conf_endpoint *endpoint)
+{
+    char title[HTML_PHRASE_MAX];
+
+    snprintf(title, sizeof(title), "endpoint %s", endpoint->name);
+    begin_line(p, title, accepts_requests(&health->findings, endpoint->name));
+    if (endpoint->rule == RULE_NONE)
+        add_registration(p, endpoint);
+    else
+        buf_text(&p->html, "the provider keeps calling your route's URL");
     if (!add_requests(p, health, endpoint->name))
         buf_text(&p->html, "<br>no events from the provider yet");
     ui_row_actions(&p->html);
     if (p->changes && !endpoint->has_tenants)
         add_test_form(p, endpoint);
     ui_row_end(&p->html);
+    if (endpoint->rule != RULE_NONE && endpoint->wrong == NULL)
+        rule_row(p, endpoint);
 }
 
 static void add_database(struct page *p, const struct health *health)

@@ -114,6 +114,7 @@ static void keep_header(struct web_response *r, const char *line, size_t len)
         {"hookonce-applied", r->applied, sizeof(r->applied)},
         {"hookonce-error", r->cause, sizeof(r->cause)},
         {"hookonce-event-id", r->event_id, sizeof(r->event_id)},
+        {"hookonce-front", r->front, sizeof(r->front)},
         {"hookonce-library", r->library, sizeof(r->library)},
         {"hookonce-outcome", r->outcome, sizeof(r->outcome)},
         {"hookonce-trial", r->trial, sizeof(r->trial)},

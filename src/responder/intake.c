@@ -225,6 +225,19 @@ bool intake_is_url_check(const struct request *r)
            memcmp(r->body.data, URL_CHECK_BODY, strlen(URL_CHECK_BODY)) == 0;
 }
 
+/* Refuses a request before its body was needed. A check of the URL must be recognized all the same,
+ * because it is not counted. */
+static enum status refuse_unread(struct request *r, enum status refusal)
+{
+    const size_t max = strlen(URL_CHECK_BODY) + CONF_NAME_MAX;
+    uint64_t length;
+
+    if (r->body.data == NULL && http_length(r->http, &length) == ST_OK && length <= max &&
+        http_body(r->http, length, max, &r->body) == ST_NOMEM)
+        return ST_NOMEM;
+    return refusal;
+}
+
 static enum status url_check_status(struct request *r)
 {
     const char *name = r->body.data + strlen(URL_CHECK_BODY);
@@ -278,10 +291,10 @@ enum status intake_request(const struct conf *conf, struct request *r, bool skip
     if (status == ST_PATH)
         identify_misrouted(conf, r);
     if (status != ST_OK)
-        return status;
+        return refuse_unread(r, status);
     if (r->endpoint->wrong != NULL) {
         r->conf_error = r->endpoint->wrong;
-        return ST_CONF;
+        return refuse_unread(r, ST_CONF);
     }
     status = read_body(r->http, r);
     if (status != ST_OK)

@@ -246,6 +246,8 @@ static void count_failed_events(const struct request *r, const struct response_c
     struct failed_event failed = {.response = *response, .last_ms = (uint16_t)(now_ms % 1000)};
     int i = 0;
 
+    if (endpoint->rule == RULE_FRONT && !r->test)
+        return; /* the shop has had the events, so nothing is left to recover */
     failed.response.last = now_ms / 1000;
     snprintf(failed.response.endpoint, sizeof(failed.response.endpoint), "%s", endpoint->name);
     snprintf(failed.provider, sizeof(failed.provider), "%s", endpoint->policy.scheme->provider);

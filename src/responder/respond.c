@@ -152,7 +152,8 @@ static void end_request(struct responder *responder, struct request *r)
     if (r->reply->status == ST_OK && r->challenge == NULL)
         r->reply->status = reply_fill(&r->event, r->reply);
     mark_reply(r);
-    report_log_response(r);
+    if (!intake_is_url_check(r) || r->reply->status != ST_SIG_MISSING) /* the expected result */
+        report_log_response(r);
     if (site != NULL && !intake_is_url_check(r))
         report_count_response(r, site->conf, &site->counts);
     if (r->body.len > LARGE_BODY)
@@ -224,7 +225,8 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
         reply->status = intake_request(responder->site->conf, r, responder->skips_signature);
     if (reply->status == ST_OK && responder->recovered_us > 0)
         reply->status = request_note_arrival(r, responder->recovered_us);
-    if (responder->site != NULL && (reply->status == ST_OK || r->endpoint == NULL))
+    if (responder->site != NULL && (reply->status == ST_OK || r->endpoint == NULL) &&
+        !intake_is_url_check(r))
         responder->site->drain_requested = true;
     if (reply->status != ST_OK || r->challenge != NULL) { /* there is no event to store */
         end_request(responder, r);

@@ -41,6 +41,7 @@ put 644 httpd-conf/packaging/tarball/README.txt hookonce/README.txt
 put 644 httpd-conf/htaccess.example hookonce/htaccess.example
 put 644 httpd-conf/page-htaccess.example hookonce/page-htaccess.example
 put 644 httpd-conf/hookonce.php hookonce/hookonce.php
+put 644 "$dir/hookonce-front.php" hookonce/hookonce-front.php
 put 644 httpd-conf/hookonce-check.php hookonce/hookonce-check.php
 put 644 httpd-conf/packaging/tarball/cron.sh hookonce/cron
 put 644 httpd-conf/packaging/tarball/dashboard.htaccess public_html/cgi-bin/hookonce/.htaccess

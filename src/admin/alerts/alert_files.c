@@ -49,8 +49,8 @@ static int open_directory(const struct conf *conf)
                   : -1;
     struct stat st;
 
-    if (created && dir >= 0 && stat(conf->source, &st) == 0 && (st.st_mode & S_IRGRP) != 0 &&
-        copy_owner(dir, &st))
+    if (created && dir >= 0 && stat(conf->source, &st) == 0 && copy_owner(dir, &st) &&
+        (st.st_mode & S_IRGRP) != 0)
         fchmod(dir, 0770);
     return dir;
 }

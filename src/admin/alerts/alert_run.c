@@ -1,5 +1,6 @@
 /* One run of the alerts takes the lock, loads the findings, updates the state, notifies each
  * channel, and finally requests the heartbeat URL. */
+#include "admin/rule_check.h"
 #include "alert_files.h"
 #include "alert_message.h"
 #include "alert_store.h"
@@ -58,6 +59,8 @@ static void measure(struct run *r, struct db *db)
 {
     enum status status;
 
+    r->health->is_periodic = true;
+    rule_check_due(r->conf);
     db_until(db, clock_ms() + HEALTH_MS);
     status = db_ready(db);
     if (status == ST_OK)

@@ -66,6 +66,10 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                      .label = "rejected", .check_label = "refused"},
     [FINDING_DELIVERIES_MISROUTED] = {"deliveries_misrouted", "misrouted", "inbox", REMEDY_CONFIG,
                                       "correct the URL at the provider, or the endpoint's path"},
+    [FINDING_RULE_FAILING] =
+        {"rule_failing", "failing", "rule", REMEDY_DOCTOR,
+         "after the repair, give doctor the route's URL, or check the rule on the dashboard's Setup page",
+         .browser_advice = "after the repair, check the rule on the Setup page"},
     [FINDING_RESPONSES_SLOW] = {"responses_slow", "slow", "inbox", REMEDY_RESPONSE_TIMES,
                                 "speed up the handler or the database, or set mode = async"},
     [FINDING_ENDPOINT_SILENT] =

@@ -293,6 +293,7 @@ void evaluate_host(struct health *h)
 
     if (h->conf != NULL)
         evaluate_config(h, h->conf);
+    evaluate_kept_urls(h);
     evaluate_archive(h);
     evaluate_alerts(h);
     evaluate_unreadable_spool(h);

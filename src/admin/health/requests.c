@@ -2,6 +2,7 @@
 #include "rules.h"
 
 #include "admin/health/requests.sql.h"
+#include "admin/rule_check.h"
 #include "conf/tenant.h"
 #include "reconcile/reconcile.h"
 #include "stats/rejections.h"
@@ -14,7 +15,7 @@
 enum { REQUEST_DELAY = 3600 };
 
 /* The further columns of requests_failed and of requests_rejected. */
-enum { FAILED_MISROUTED = RULE_COLUMNS, FAILED_SQLSTATE };
+enum { FAILED_MISROUTED = RULE_COLUMNS, FAILED_SQLSTATE, FAILED_IDENTIFIED };
 enum {
     REJECTED_REASON = RULE_COLUMNS,
     REJECTED_MISROUTED,
@@ -22,13 +23,42 @@ enum {
     REJECTED_BESIDE_SUCCESSES
 };
 
+/* Returns the rule that an endpoint declares, even if its section has an error. */
+static enum conf_rule rule_of(const struct health *h, const char *name)
+{
+    const struct conf_endpoint *e = h->conf != NULL ? conf_endpoint(h->conf, name) : NULL;
+
+    return e != NULL ? e->rule : RULE_NONE;
+}
+
+/* Reports requests that the front has passed on. None is lost, so it is only a warning. */
+static void add_bypassed(struct health *h, struct finding *f, const char *detail)
+{
+    f->severity = f->severity == SEVERITY_OK ? SEVERITY_OK : SEVERITY_WARNING;
+    if (f->code == FINDING_DELIVERIES_FAILED) {
+        f->advice = BYPASS_ADVICE("fix the error");
+    } else if (f->code == FINDING_DELIVERIES_MISROUTED) {
+        f->advice = BYPASS_ADVICE("end the rule's target with the endpoint's path");
+    } else {
+        f->remedy = REMEDY_REJECTED;
+        f->advice = BYPASS_ADVICE(
+            "if the plugin has another secret now, give it to the endpoint; other kinds of "
+            "notification and strangers' requests need no action");
+    }
+    findings_add(&h->findings, f, "%s; " RULE_BYPASS, detail);
+}
+
 enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
 {
     const struct conf_endpoint *e = health_endpoint(h, f->subject);
 
+    if (rule_of(h, f->subject) == RULE_FRONT)
+        return REMEDY_NONE;
     if (e != NULL && e->has_tenants && tenant_of(f->subject) == NULL)
         return REMEDY_NONE; /* reconcile needs one tenant, not a whole section */
-    f->remedy_since = f->since - REQUEST_DELAY;
+    /* --since would also send what the route has had while its rule was not active. */
+    if (rule_of(h, f->subject) == RULE_NONE)
+        f->remedy_since = f->since - REQUEST_DELAY;
     f->lacks_api_key = e != NULL && reconcile_supports(e) && e->written_key.count == 0;
     return h->conf == NULL || (e != NULL && reconcile_supports(e)) ? REMEDY_RECONCILE : REMEDY_NONE;
 }
@@ -40,6 +70,10 @@ static void add_rejection(struct health *h, struct finding *f, const char *advic
     if (conf_endpoint_removed(h->conf, f->subject) ||
         (f->code == FINDING_DELIVERIES_MISROUTED && findings_cover(&h->findings, f)))
         return;
+    if (rule_of(h, f->subject) == RULE_FRONT) {
+        add_bypassed(h, f, detail);
+        return;
+    }
     f->remedy = REMEDY_REJECTED;
     f->alternative = rule_offer_reconcile(h, f);
     f->needs_resend = f->alternative == REMEDY_NONE;
@@ -61,6 +95,11 @@ static void classify_failed(struct health *h, struct finding *f, const struct db
     }
     f->code = FINDING_DELIVERIES_FAILED;
     f->severity = severity_of(f->count, h->thresholds.warn_failed, h->thresholds.crit_failed);
+    /* A known event has failed before the endpoint had the front, so the shop has not had it. */
+    if (rule_of(h, f->subject) == RULE_FRONT && !db_true(rows, row, FAILED_IDENTIFIED)) {
+        add_bypassed(h, f, db_value(rows, row, RULE_DETAIL));
+        return;
+    }
     f->remedy = rule_offer_reconcile(h, f);
     if (strcmp(db_value(rows, row, FAILED_SQLSTATE), SQLSTATE_DISK_FULL) == 0)
         f->advice =
@@ -134,15 +173,19 @@ static struct finding endpoint_warning(const struct health *h, int row, enum fin
                             .since = db_number(h->endpoints, row, since_column)};
 }
 
-/* An explicit --warn-rejected counts every 4xx response, whatever its share. */
+/* An explicit --warn-rejected counts every 4xx response, whatever its share. So does the default
+ * behind the front, where each is a bypass. */
 static void evaluate_rejected_count(struct health *h, int row)
 {
     struct finding f = endpoint_warning(h, row, FINDING_DELIVERIES_REJECTED, HEALTH_LAST_AT);
     int64_t limit = h->thresholds.warn_rejected;
 
     f.count = db_number(h->endpoints, row, HEALTH_REJECTED_NOW);
-    if (limit >= 0 && f.count > 0 && f.count >= limit &&
-        findings_find(&h->findings, f.code, f.subject) == NULL)
+    if (f.count == 0 || f.count < limit || findings_find(&h->findings, f.code, f.subject) != NULL)
+        return;
+    if (rule_of(h, f.subject) == RULE_FRONT)
+        add_bypassed(h, &f, db_value(h->endpoints, row, HEALTH_REJECTED_FOR));
+    else if (limit >= 0)
         findings_add(&h->findings, &f, "%s", db_value(h->endpoints, row, HEALTH_REJECTED_FOR));
 }
 
@@ -171,6 +214,9 @@ static void evaluate_silence(struct health *h, int row)
     char age[TEXT_AGE_MAX];
 
     f.remedy = rule_offer_reconcile(h, &f);
+    if (rule_of(h, f.subject) != RULE_NONE)
+        f.advice = "check that the provider still calls the URL that the rule matches; the shop "
+                   "may have had the events directly";
     if (limit > 0 && seconds >= limit)
         findings_add(&h->findings, &f, "silent for %s", text_age(seconds, age));
     else if (limit == 0 && db_true(h->endpoints, row, HEALTH_SILENT) && !is_explained(h, &f))

@@ -17,9 +17,9 @@ WITH RECURSIVE successes AS NOT MATERIALIZED (
 ),
 
 -- name: requests_failed
--- Requests that got a 5xx response or were sent to an unknown path, and may still be missing, by section. Two more
--- columns say whether they were misrouted, and give the latest SQLSTATE. The tables have no column for that: last_error
--- stores it as its first word (struct db_failure).
+-- Requests that got a 5xx response or were sent to an unknown path, and may still be missing, by section. Three more
+-- columns say whether they were misrouted, give the latest SQLSTATE, and say whether any of their events is known. The
+-- tables have no column for the SQLSTATE: last_error stores it as its first word (struct db_failure).
 errors AS (
   SELECT endpoint, reason, last_error, answers, coalesce(first_at, hour) AS first_at, last_at
     FROM webhook_answers
@@ -53,7 +53,8 @@ SELECT endpoint, extract(epoch FROM min(first_at))::bigint, extract(epoch FROM m
               '; events: ' || array_to_string((array_agg(event_id ORDER BY first_at)
                                                FILTER (WHERE event_id IS NOT NULL))[:3], ', '),
               CASE WHEN count(event_id) > 3 THEN format(' and %s more', count(event_id) - 3) END),
-       reason = 'no_such_endpoint', split_part((array_agg(coalesce(last_error, '') ORDER BY last_at DESC))[1], ' ', 1)
+       reason = 'no_such_endpoint', split_part((array_agg(coalesce(last_error, '') ORDER BY last_at DESC))[1], ' ', 1),
+       count(event_id) > 0
   FROM failed GROUP BY endpoint, reason = 'no_such_endpoint'
 
 -- name: requests_failed_tests

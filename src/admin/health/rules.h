@@ -37,8 +37,13 @@ const struct conf_endpoint *rule_set_forward(const struct health *h, struct find
                                              const char *sink);
 
 /* Returns REMEDY_RECONCILE and sets its --since, unless the endpoint is known not to support
- * reconcile. */
+ * reconcile, or its route may have had the missing events directly. */
 enum remedy rule_offer_reconcile(const struct health *h, struct finding *f);
+
+/* Ends the advice about requests that the front has passed on to the shop. */
+#define BYPASS_ADVICE(remedy) remedy "; the shop has had these requests, so do not send them again"
+/* Reports the rules of endpoints that keep their route's URL. Must follow evaluate_failure. */
+void evaluate_kept_urls(struct health *h);
 
 /* Returns a configured endpoint; NULL if there is none, or if its section has an error. */
 const struct conf_endpoint *health_endpoint(const struct health *h, const char *name);

@@ -83,5 +83,8 @@ void doctor_unchecked_rules(struct doctor *d, const struct conf *conf);
 /* Checks the URL that the provider uses: a route's with doctor_rule, and an endpoint's with a
  * signed test event. */
 void doctor_url(struct doctor *d, const struct conf *conf, const char *url);
+/* Checks the rule if the URL is the route of an endpoint that declares one, and returns whether it
+ * is. Must precede the findings, which would otherwise repeat the previous result. */
+bool doctor_declared_rule(struct doctor *d, const struct conf *conf, const char *url) MUST_CHECK;
 
 #endif

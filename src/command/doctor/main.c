@@ -41,6 +41,7 @@ static enum status run_checks(struct command *c)
     const char *path = conf_choose(c->config, found);
     struct conf *conf;
     struct db *db = NULL;
+    bool url_checked;
 
     doctor_services(&d, path);
     doctor_find_hosts(&d, path);
@@ -55,6 +56,7 @@ static enum status run_checks(struct command *c)
     if (conf != NULL)
         doctor_routes(&d, conf);
     vhosts_release(&d.hosts);
+    url_checked = conf != NULL && c->count > 0 && doctor_declared_rule(&d, conf, c->args[0]);
     doctor_clock(&d);
     if (conf != NULL)
         db = doctor_db(&d, conf);
@@ -67,9 +69,9 @@ static enum status run_checks(struct command *c)
     doctor_findings(&d);
     if (conf != NULL && c->value[SINKS] != NULL)
         doctor_sinks(&d, conf);
-    if (conf != NULL && c->count > 0)
+    if (conf != NULL && c->count > 0 && !url_checked)
         doctor_url(&d, conf, c->args[0]);
-    else if (conf != NULL)
+    if (conf != NULL && c->count == 0)
         doctor_unchecked_rules(&d, conf);
     doctor_end(&d);
     health_release(&d.health);

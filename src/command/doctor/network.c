@@ -114,7 +114,7 @@ static void report_response(struct doctor *d, struct web_response *response, enu
 static bool hookonce_responds(struct doctor *d, const struct conf_endpoint *e, const char *url)
 {
     struct web_response response;
-    enum status status = reach_check(url, NULL, "", &response);
+    enum status status = rule_check_post(url, NULL, "", &response);
     const char *foreign = server_error_of_check(&response);
     bool responds = status == ST_OK && foreign == NULL;
 

@@ -293,7 +293,7 @@ static enum status require_hookonce(struct trial *t, bool is_route, bool json)
 {
     struct web_response response;
     const int64_t began = clock_ms();
-    enum status status = reach_check(t->url, NULL, "", &response);
+    enum status status = rule_check_post(t->url, NULL, "", &response);
     const char *foreign = status == ST_OK ? server_error_of_check(&response) : NULL;
     const enum status error = own_response_error(&response);
 

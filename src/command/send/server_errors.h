@@ -15,7 +15,7 @@ enum peculiarity {
 /* Returns the explanation; NULL if the response is from hookonce. */
 const char *server_error_explain(const struct web_response *response, enum peculiarity peculiarity);
 
-/* Likewise for the request of reach_check, which hookonce never accepts. */
+/* Likewise for the request of rule_check_post, which hookonce never accepts. */
 const char *server_error_of_check(const struct web_response *response);
 
 /* Returns whether the web server sent the file hookonce.fcgi instead of running it. */

@@ -247,6 +247,15 @@ static enum status write_secret(const struct setup *s, const char *path, bool *n
     return status;
 }
 
+const char *setup_lines_to_complete(const struct setup *s)
+{
+    const char *lines = s->provider != NULL && s->provider->yours != NULL ? s->provider->yours : "";
+
+    if (s->rule != NULL && strncmp(lines, "url = ", strlen("url = ")) == 0)
+        return lines + strcspn(lines, "\n") + 1;
+    return lines;
+}
+
 /* Appends the endpoint's section. In a new file, the global keys come first. */
 static void write_section(const struct setup *s, const char *secret, const char *spool,
                           struct buf *text)
@@ -265,12 +274,13 @@ static void write_section(const struct setup *s, const char *secret, const char 
         buf_text(text, "\n");
     }
     buf_format(text, "\n[endpoint %s]\npath = %s\nprovider = %s\nsecret = file:%s\n%s", s->name,
-               s->path, s->provider->name, secret,
-               s->provider->yours == NULL ? "" : s->provider->yours);
+               s->path, s->provider->name, secret, setup_lines_to_complete(s));
     if (s->forward != NULL)
         buf_format(text, "forward = %s\n" CONF_ONE_AT_A_TIME, s->forward);
     if (s->once)
         buf_text(text, "once = on\n");
+    if (s->rule != NULL)
+        buf_format(text, "rule = %s\n", s->rule);
 }
 
 /* Checks that the configuration has the endpoint as it was requested. */
@@ -507,11 +517,14 @@ static enum status update_forward(const struct setup *s, struct buf *text)
     const struct conf_endpoint *e = s->existing;
     const bool new_url = setup_has_new_url(s);
     const bool new_once = s->once && !has_once(e);
+    const bool new_rule = s->rule != NULL && strcmp(s->rule, conf_rule_name(e->rule)) != 0;
     enum status status = new_url ? set_forward(s, text) : ST_OK;
 
     if (status == ST_OK && new_once)
         status = set_once(e, text);
-    if (status == ST_OK && (new_url || new_once) && !s->dry)
+    if (status == ST_OK && new_rule)
+        status = set_key(text, e->line, "rule", s->rule, "");
+    if (status == ST_OK && (new_url || new_once || new_rule) && !s->dry)
         status = write_conf(s, text);
     if (status != ST_OK)
         return status;
@@ -523,6 +536,8 @@ static enum status update_forward(const struct setup *s, struct buf *text)
         setup_kept("the forward of the endpoint %s", e->name);
     if (new_once)
         setup_created(s, "once = on for the endpoint %s", e->name);
+    if (new_rule)
+        setup_created(s, "rule = %s for the endpoint %s", s->rule, e->name);
     return ST_OK;
 }
 
@@ -532,7 +547,7 @@ static enum status extend_endpoint(const struct setup *s, struct buf *text)
     enum status status;
 
     setup_kept("the endpoint %s on %s in %s", s->name, s->path, s->conf);
-    status = s->forward != NULL || s->once ? update_forward(s, text) : ST_OK;
+    status = s->forward != NULL || s->once || s->rule != NULL ? update_forward(s, text) : ST_OK;
     return status == ST_OK ? renew_secret(s, s->existing) : status;
 }
 

@@ -28,6 +28,7 @@ enum {
     USER,
     FORWARD,
     ONCE,
+    RULE,
     LOGIN,
     START,
     DRY_RUN
@@ -43,6 +44,7 @@ static const struct cmd_option options[] = {
     [USER] = {"user", "NAME", "system user for the services (default: hookonce)"},
     [FORWARD] = {"forward", "URL", "forward events to this route of your application"},
     [ONCE] = {"once", NULL, "the route confirms each event, as the libraries do"},
+    [RULE] = {"rule", "KIND", "keep the route's URL, and print its rule: front or plain"},
     [LOGIN] = {"login", "NAME", "dashboard login to create, or none (default: admin)"},
     [START] = {"start", NULL, "start the services, reload the web server, run doctor"},
     [DRY_RUN] = {"dry-run", NULL, "show what would be created, and change nothing"},
@@ -94,7 +96,7 @@ static bool omits_endpoint(const struct command *c)
 
 static bool changes_forward(const struct command *c)
 {
-    return c->value[FORWARD] != NULL || c->value[ONCE] != NULL;
+    return c->value[FORWARD] != NULL || c->value[ONCE] != NULL || c->value[RULE] != NULL;
 }
 
 /* Returns the existing endpoint that --endpoint names or, for a forward's options, the only one. */
@@ -212,11 +214,13 @@ static enum status take_path(const struct command *c, struct setup *s, struct in
 
     if (meant != NULL && meant->preset == s->provider)
         snprintf(fallback, sizeof(fallback), "%s", meant->path);
+    else if (s->rule != NULL) /* the route itself may be below /webhooks */
+        snprintf(fallback, sizeof(fallback), "/hookonce/%s", s->name);
     else
         snprintf(fallback, sizeof(fallback), "/webhooks/%s", s->provider->name);
     s->path = memcpy(in->path, fallback, sizeof(fallback));
     if (!c->yes && c->value[PATH] == NULL && c->value[FORWARD] == NULL &&
-        (meant == NULL || !s->once))
+        (meant == NULL || !changes_forward(c)))
         status = prompt_for_forward(c, s, in);
     else
         status = take_input(c, PATH, "URL path", fallback, in->path);
@@ -242,7 +246,7 @@ static enum status take_endpoint(const struct command *c, struct setup *s, struc
     enum status status;
 
     if (conf != NULL && (adds_login || s->start) && omits_endpoint(c) && s->forward == NULL &&
-        !s->once)
+        !s->once && s->rule == NULL)
         return ST_OK;
     if (meant != NULL && !is_plain(meant) && !describes_endpoint(c))
         return setup_use_endpoint(s, meant);
@@ -261,6 +265,13 @@ static enum status check_forward(const struct command *c, const struct setup *s,
     if (forwards && conf != NULL && conf->count > 1 && c->yes && changes_forward(c) &&
         omits_endpoint(c))
         return cmd_fail(ST_USAGE, "%s has several endpoints: choose one with --endpoint", s->conf);
+    if (s->rule != NULL && strcmp(s->rule, "front") != 0 && strcmp(s->rule, "plain") != 0)
+        return cmd_fail(ST_USAGE, "--rule must be front, for an unchanged PHP shop, or plain");
+    if (s->rule != NULL && s->forward == NULL && !forwards)
+        return cmd_fail(ST_USAGE, "--rule needs the route's URL: add --forward URL");
+    if (s->rule != NULL && s->once && strcmp(s->rule, "front") == 0)
+        return cmd_fail(ST_USAGE, "--once needs --rule plain, because a request that the front "
+                                  "passes on leaves no mark");
     return !s->once || s->forward != NULL || forwards
                ? ST_OK
                : cmd_fail(ST_USAGE, "--once needs a forward: add --forward URL");
@@ -394,8 +405,9 @@ static enum status prompt_for_secret(const struct command *c, struct setup *s)
     const char *name = secret_name(s->provider);
     char prompt[PROMPT_MAX];
 
-    snprintf(prompt, sizeof(prompt), "%c%s that %s has for https://YOUR-HOST%s",
-             toupper((unsigned char)name[0]), name + 1, s->provider->title, s->path);
+    snprintf(prompt, sizeof(prompt), "%c%s that %s has for %s%s", toupper((unsigned char)name[0]),
+             name + 1, s->provider->title, s->rule != NULL ? "your route" : "https://YOUR-HOST",
+             s->rule != NULL ? "" : s->path);
     if (c->yes ||
         !prompt_secret(s->provider->prompt != NULL ? s->provider->prompt : prompt, &s->secret))
         return cmd_fail(ST_USAGE, "setup needs the %s: --secret file:PATH or env:NAME", name);
@@ -675,6 +687,7 @@ static enum status setup_run(struct command *c)
     setup.root = geteuid() == 0;
     setup.dry = c->value[DRY_RUN] != NULL;
     setup.once = c->value[ONCE] != NULL;
+    setup.rule = c->value[RULE];
     setup.start = c->value[START] != NULL;
     take_conf(c, &setup, &inputs);
     status = setup.start ? check_start(&setup) : ST_OK;

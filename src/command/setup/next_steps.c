@@ -143,15 +143,40 @@ static void print_replace_advice(const char *provider)
            provider, installed_guide("start/keep-url.md", guide));
 }
 
-/* Returns the next step's number. */
-static int print_endpoint_steps(const struct setup *s, int number)
+static void print_preparations(const struct setup *s)
 {
     const char *path = s->path;
 
     if (s->server != NULL && s->root && !setup_routes(s, path))
         printf("   (%s routes only /webhooks: add %s there)\n", s->server->responder.file, path);
-    if (s->provider->yours != NULL)
-        printf("   Complete these lines in %s first:\n%s", s->conf, s->provider->yours);
+    if (setup_lines_to_complete(s)[0] != '\0')
+        printf("   Complete these lines in %s first:\n%s", s->conf, setup_lines_to_complete(s));
+}
+
+/* The rule follows from the configuration as setup has left it. Returns the next step's number. */
+static int print_kept_url_steps(const struct setup *s, int number)
+{
+    const struct conf_endpoint *e = NULL;
+    struct conf *conf = NULL;
+
+    print_preparations(s);
+    if (!s->dry && setup_load_conf(s, &conf) == ST_OK && conf != NULL)
+        e = conf_endpoint(conf, s->name);
+    if (e != NULL && e->wrong == NULL && e->rule != RULE_NONE)
+        number = setup_print_rule_steps(s, conf, e, number);
+    else
+        printf("%d. Add the web server's rule, which setup prints once the endpoint is usable.\n",
+               number++);
+    conf_free(conf);
+    return number;
+}
+
+/* Returns the next step's number. */
+static int print_endpoint_steps(const struct setup *s, int number)
+{
+    const char *path = s->path;
+
+    print_preparations(s);
     printf("%d. At %s: %s.\n   The URL is https://YOUR.SITE%s\n", number++, s->provider->title,
            s->provider->setup, path);
     print_replace_advice(s->provider->title);
@@ -185,10 +210,12 @@ static void print_once_step(const struct setup *s, int number)
 void setup_print_next_steps(const struct setup *s, const struct conf *conf)
 {
     const bool can_start = setup_start_obstacle(s) == NULL;
+    const bool keeps_url =
+        s->rule != NULL || (s->existing != NULL && s->existing->rule != RULE_NONE);
     char packages[SETUP_PACKAGES_MAX];
     int number = 1;
 
-    if (s->start && s->provider == NULL && s->login == NULL && s->forward == NULL)
+    if (s->start && s->provider == NULL && s->login == NULL && s->forward == NULL && !keeps_url)
         return;
     printf("\nNext steps:\n");
     if (setup_lacks_packages(s, packages))
@@ -204,15 +231,17 @@ void setup_print_next_steps(const struct setup *s, const struct conf *conf)
     }
     if (s->forward != NULL && !can_start)
         print_dispatcher_steps(s, conf);
-    if (s->provider != NULL)
+    if (keeps_url) {
+        number = print_kept_url_steps(s, number);
+    } else if (s->provider != NULL) {
         number = print_endpoint_steps(s, number);
-    if (s->provider == NULL && s->forward != NULL) {
+    } else if (s->forward != NULL) {
         printf("%d. Check that the provider calls only the endpoint's URL.\n", number++);
         print_replace_advice("the provider");
     }
     if (s->login != NULL)
         printf("%d. Log in to the dashboard as %s: https://YOUR.SITE%s\n", number++, s->login,
                setup_dashboard_path(s));
-    if (s->forward != NULL && !s->once)
+    if (s->forward != NULL && !s->once && !keeps_url)
         print_once_step(s, number);
 }

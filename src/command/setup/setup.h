@@ -38,6 +38,7 @@ struct setup {
     const char *path;
     const char *forward;                  /* the application's URL; NULL: none */
     bool once;                            /* the application confirms forwards */
+    const char *rule;                     /* the value for that key; NULL: none was given */
     bool drains;                          /* drain is to be added to the configuration */
     const struct preset *provider;        /* NULL: none was asked for */
     const struct conf_endpoint *existing; /* to extend; NULL: the endpoint is new */
@@ -71,6 +72,9 @@ enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e) M
 /* Selects the endpoint on s->path, if there is one. Rejects input that would change a different
  * endpoint than it describes. named: the user chose s->name. */
 enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool named) MUST_CHECK;
+/* Returns the preset's lines that the user must complete, or "". With a rule, url is not among
+ * them, because it is the route's. */
+const char *setup_lines_to_complete(const struct setup *s) MUST_CHECK;
 /* Returns whether the endpoint has a secret already, in setup's file or elsewhere. */
 bool setup_has_secret(const struct setup *s) MUST_CHECK;
 
@@ -165,6 +169,9 @@ enum status setup_start(const struct setup *s) MUST_CHECK;
 
 /* Prints how to enable the web server's snippets. */
 void setup_print_enabling(const struct setup *s);
+/* Prints the steps of a usable endpoint that declares a rule. Returns the next step's number. */
+int setup_print_rule_steps(const struct setup *s, const struct conf *conf,
+                           const struct conf_endpoint *e, int number) MUST_CHECK;
 /* Prints the remaining steps. conf: from setup_load_conf. */
 void setup_print_next_steps(const struct setup *s, const struct conf *conf);
 

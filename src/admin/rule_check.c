@@ -1,0 +1,286 @@
+#include "admin/rule_check.h"
+
+#include "admin/alerts/alert_files.h"
+#include "admin/rule_text.h"
+#include "common/clock.h"
+#include "common/digest.h"
+#include "common/text.h"
+#include "http/excerpt.h"
+#include "http/own_response.h"
+#include "provider/url_check.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum {
+    TIMEOUT_MS = 30000,
+    PAUSE_SECONDS = 3600,
+    FILE_NAME_MAX = CONF_NAME_MAX + 16,
+    FILE_MAX = 1024,
+};
+
+enum status rule_check_post(const char *url, const struct conf_endpoint *endpoint,
+                            const char *header, struct web_response *response)
+{
+    char body[sizeof(URL_CHECK_BODY) + CONF_NAME_MAX], headers[256];
+    struct web_call call = {.url = url,
+                            .headers = headers,
+                            .body = body,
+                            .timeout_ms = TIMEOUT_MS,
+                            .response_max = EXCERPT_BODY_MAX};
+    struct web *web = web_new();
+    enum status status;
+
+    snprintf(headers, sizeof(headers), "Content-Type: application/x-www-form-urlencoded\n%s",
+             header);
+    snprintf(body, sizeof(body), URL_CHECK_BODY "%s", endpoint != NULL ? endpoint->section : "");
+    call.len = strlen(body);
+    *response = (struct web_response){.error = "out of memory"};
+    status = web != NULL ? web_call(web, &call, response) : ST_NOMEM;
+    web_free(web);
+    return status;
+}
+
+/* Judging the response. */
+
+static PRINTF_LIKE(3, 4) void conclude(struct rule_result *result, enum rule_state state,
+                                       const char *format, ...)
+{
+    char detail[sizeof(result->detail)];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(detail, sizeof(detail), format, args);
+    va_end(args);
+    text_clean(result->detail, sizeof(result->detail), detail, sizeof(detail), 0);
+    result->state = state;
+}
+
+static bool has_token(const struct conf_endpoint *e, const char *url)
+{
+    for (int i = 0; i < e->policy.secrets.count; i++) {
+        if (strstr(url, e->policy.secrets.of[i].text) != NULL)
+            return true;
+    }
+    /* The health check reads no secrets, so it leaves a URL with a query or a login to doctor. */
+    return e->policy.secrets.count == 0 && strpbrk(url, "?@") != NULL;
+}
+
+/* The responder has rejected the request with this error. front: the front has relayed it. */
+static void judge_responder(const struct conf_endpoint *e, const char *url, enum status error,
+                            bool front, struct rule_result *result)
+{
+    const enum rule_state refusing = front ? RULE_DEGRADED : RULE_BLOCKS;
+    const char *bypass = front ? "; " RULE_BYPASS : "";
+
+    if (error == ST_EVENT_ID && !has_token(e, url))
+        conclude(result, RULE_BLOCKS,
+                 "the rule supplies the token of endpoint %s, so anybody can send it events: "
+                 "remove the rule",
+                 e->name);
+    else if (error == ST_PATH)
+        conclude(result, refusing,
+                 "the rule leads to hookonce, but not to endpoint %s: its target must end with "
+                 "that endpoint's path%s",
+                 e->name, bypass);
+    else if (error != ST_SIG_MISSING && error != ST_EVENT_ID)
+        conclude(result, refusing, "the rule leads to hookonce, which responds: %s%s",
+                 status_text(error), bypass);
+    else if (front && e->rule != RULE_FRONT)
+        conclude(result, RULE_DEGRADED,
+                 "the rule leads to the front: set rule = front for endpoint %s, or hookonce may "
+                 "send events that the shop has had",
+                 e->name);
+    else if (!front && e->rule == RULE_FRONT)
+        conclude(result, RULE_DEGRADED,
+                 "the rule leads to hookonce without the front, so the shop does not get what "
+                 "hookonce refuses: replace the rule, or set rule = plain");
+    else
+        conclude(result, RULE_WORKS, "active: the provider reaches endpoint %s%s", e->name,
+                 front ? " through the front" : "");
+}
+
+/* report: the header Hookonce-Front, which respond_to_check in the front writes. */
+static void judge_front(const struct conf_endpoint *e, const char *url, const char *report,
+                        struct rule_result *result)
+{
+    for (int error = ST_OK + 1; error < ST_COUNT; error++) {
+        if (strcmp(report, status_word((enum status)error)) == 0) {
+            judge_responder(e, url, (enum status)error, true, result);
+            return;
+        }
+    }
+    if (strcmp(report, "no_script") == 0)
+        conclude(result, RULE_DEGRADED,
+                 "the front does not find the shop's script: set HOOKONCE_SHOP in the rule to "
+                 "that script's path below the document root");
+    else if (strcmp(report, "no_response") == 0)
+        conclude(result, RULE_BLOCKS,
+                 "hookonce does not respond to the front, so the provider gets 503: restart the "
+                 "responder, or remove the rule");
+    else
+        conclude(result, RULE_DEGRADED,
+                 "the front cannot reach hookonce (%s), so " RULE_BYPASS ": check that the "
+                 "responder exists and runs, and that the site does not forbid its URL",
+                 report);
+}
+
+/* The response is the web server's or the route's. Only its status suggests which. */
+static void judge_other(const struct conf_endpoint *e, int code, struct rule_result *result)
+{
+    if (code < 300 || code == 400 || code == 422)
+        conclude(result, RULE_DEGRADED,
+                 "not active: a POST got %d, but not from hookonce, so " RULE_BYPASS ". Check %s"
+                 "the rule's conditions, its target and its place in the file: see " RULE_GUIDE,
+                 code, e->rule == RULE_FRONT ? "that " RULE_FRONT_FILE " exists, and " : "");
+    else
+        conclude(result, RULE_BLOCKS,
+                 "not active: a POST got %d, but not from hookonce. If the rule's target is "
+                 "forbidden or missing, the shop gets no notifications: repair that, or remove "
+                 "the rule at once. Otherwise check the rule's conditions: see " RULE_GUIDE,
+                 code);
+}
+
+/* Replaces the previous result. */
+static void test_rule(const struct conf_endpoint *e, const char *url, struct rule_result *result)
+{
+    struct web_response response;
+
+    result->may_have_run_route = false;
+    if (rule_check_post(url, e, "", &response) != ST_OK) {
+        conclude(result, RULE_BLOCKS, "cannot be checked: %s", response.error);
+        result->may_have_run_route = response.sent;
+    } else if (response.front[0] != '\0') {
+        judge_front(e, url, response.front, result);
+    } else if (own_response_error(&response) != ST_OK) {
+        judge_responder(e, url, own_response_error(&response), false, result);
+    } else {
+        judge_other(e, response.code, result);
+        result->may_have_run_route = true;
+    }
+    buf_release(&response.body);
+    result->checked_at = clock_wall();
+    if (result->state == RULE_WORKS)
+        result->failing_since = 0;
+    else if (result->failing_since == 0)
+        result->failing_since = result->checked_at;
+}
+
+/* Keeping the result: one line of five numbers and the detail. */
+
+/* A result holds only for the settings with which it was obtained. */
+static int64_t settings_hash(const struct conf_endpoint *e)
+{
+    return (int64_t)((digest_quick(e->url) ^ digest_quick(e->path)) >> 40) + (int64_t)e->rule;
+}
+
+static const char *file_name(const struct conf_endpoint *e, const char *suffix,
+                             char out[FILE_NAME_MAX])
+{
+    snprintf(out, FILE_NAME_MAX, "rule-%s%s", e->name, suffix);
+    return out;
+}
+
+void rule_check_load(const struct conf *conf, const struct conf_endpoint *endpoint,
+                     struct rule_result *result)
+{
+    enum { HASH, STATE, RAN_ROUTE, CHECKED_AT, FAILING_SINCE, NUMBERS };
+    int64_t numbers[NUMBERS];
+    char name[FILE_NAME_MAX];
+    struct buf text;
+
+    *result = (struct rule_result){RULE_UNCHECKED};
+    buf_init(&text, FILE_MAX);
+    if (alert_file_read(conf, file_name(endpoint, "", name), &text) && text.len > 0) {
+        char *rest = text.data;
+
+        for (int i = 0; i < NUMBERS; i++)
+            numbers[i] = strtoll(rest, &rest, 10);
+        if (numbers[HASH] == settings_hash(endpoint) && (uint64_t)numbers[STATE] <= RULE_BLOCKS) {
+            conclude(result, (enum rule_state)numbers[STATE], "%s", rest + strspn(rest, " "));
+            result->may_have_run_route = numbers[RAN_ROUTE] != 0;
+            result->checked_at = numbers[CHECKED_AT];
+            result->failing_since = numbers[FAILING_SINCE];
+        }
+    }
+    buf_release(&text);
+}
+
+static bool save(const struct conf *conf, const struct conf_endpoint *e,
+                 const struct rule_result *result)
+{
+    char name[FILE_NAME_MAX];
+    struct buf text;
+    bool saved;
+
+    buf_init(&text, FILE_MAX);
+    buf_format(&text, "%" PRId64 " %d %d %" PRId64 " %" PRId64 " %s", settings_hash(e),
+               (int)result->state, result->may_have_run_route, result->checked_at,
+               result->failing_since, result->detail);
+    saved = !buf_failed(&text) && alert_file_write(conf, file_name(e, "", name), &text);
+    buf_release(&text);
+    return saved;
+}
+
+/* Waits for a test in another process, and reads the result. Returns the lock, or -1. */
+static int lock_and_load(const struct conf *conf, const struct conf_endpoint *e,
+                         struct rule_result *result)
+{
+    char name[FILE_NAME_MAX];
+    const int lock = alert_file_lock(conf, file_name(e, ".lock", name), TIMEOUT_MS);
+
+    rule_check_load(conf, e, result);
+    return lock;
+}
+
+void rule_check(const struct conf *conf, const struct conf_endpoint *endpoint, const char *url,
+                struct rule_result *result)
+{
+    int lock = -1;
+
+    *result = (struct rule_result){RULE_UNCHECKED};
+    if (endpoint->rule != RULE_NONE && strcmp(url, endpoint->url) == 0)
+        lock = lock_and_load(conf, endpoint, result);
+    test_rule(endpoint, url, result);
+    if (lock >= 0) {
+        save(conf, endpoint, result);
+        close(lock);
+    }
+}
+
+/* Records a test before it is made, so that the route gets its pause even if this process is killed
+ * or the disk is full. Returns whether to make it. */
+static bool claim(const struct conf *conf, const struct conf_endpoint *e,
+                  struct rule_result *result)
+{
+    if (result->may_have_run_route && llabs(clock_wall() - result->checked_at) < PAUSE_SECONDS)
+        return false;
+    if (result->may_have_run_route && result->state == RULE_WORKS) /* the last test never ended */
+        result->state = RULE_UNCHECKED;
+    result->may_have_run_route = true;
+    result->checked_at = clock_wall();
+    return save(conf, e, result);
+}
+
+void rule_check_due(const struct conf *conf)
+{
+    for (const struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
+        struct rule_result result;
+        int lock;
+
+        if (e->rule == RULE_NONE || e->wrong != NULL)
+            continue;
+        lock = lock_and_load(conf, e, &result);
+        if (lock < 0)
+            continue;
+        if (claim(conf, e, &result)) {
+            test_rule(e, e->url, &result);
+            save(conf, e, &result);
+        }
+        close(lock);
+    }
+}

@@ -1,0 +1,71 @@
+/* Prints the steps for an endpoint that keeps its route's URL, with the finished rule. */
+#include "setup.h"
+
+#include "admin/rule_text.h"
+#include "cli/installed.h"
+#include "conf/route_url.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { RULE_MAX = 65536 };
+
+static void print_rule(const struct rule_server *server, const struct conf *conf,
+                       const struct conf_endpoint *e)
+{
+    const char *base = conf->base_url != NULL ? route_url_path(conf->base_url) : "";
+    size_t len = strlen(base);
+    char target[2 * CONF_PATH_MAX];
+    struct buf rule;
+
+    if (len > 0 && base[len - 1] == '/')
+        len--;
+    snprintf(target, sizeof(target), "%.*s%s", (int)len, base, e->path);
+    buf_init(&rule, RULE_MAX);
+    rule_text(server, e, target, &rule);
+    if (!buf_failed(&rule))
+        printf("   For %s, put it %s.\n\n%s\n", server->title, server->place, rule.data);
+    buf_release(&rule);
+}
+
+static void print_quoted(const char *text)
+{
+    putchar('\'');
+    for (; *text != '\0'; text++) {
+        if (*text == '\'')
+            fputs("'\\'", stdout);
+        putchar(*text);
+    }
+    putchar('\'');
+}
+
+int setup_print_rule_steps(const struct setup *s, const struct conf *conf,
+                           const struct conf_endpoint *e, int number)
+{
+    char path[CONF_PATH_MAX];
+
+    if (e->rule == RULE_FRONT)
+        printf("%d. Copy the front into the shop's document root:\n   %s\n", number++,
+               installed_file("share/hookonce", RULE_FRONT_FILE, path) ||
+                       installed_file("hookonce", RULE_FRONT_FILE, path)
+                   ? path
+                   : RULE_FRONT_FILE);
+    printf("%d. Add this rule, and reload the web server. The provider keeps the route's URL.\n",
+           number++);
+    for (int i = 0; i < RULE_SERVERS; i++) {
+        if (s->server == NULL || strcmp(s->server->name, rule_servers[i].name) == 0)
+            print_rule(&rule_servers[i], conf, e);
+    }
+    printf("%d. Check the rule: %shookonce doctor ", number++, s->root ? "sudo " : "");
+    if (s->named)
+        printf("--config %s ", s->conf);
+    print_quoted(e->url);
+    printf("\n   Then cause a real event: nothing else proves that the secret is right.\n"
+           "   To have a failure retried although its status is 2xx, set success_codes or\n"
+           "   success_text: see %s\n",
+           installed_guide("start/keep-url.md", path));
+    /* A gateway's instructions begin with where to enter the URL, which does not apply here. */
+    if (e->policy.scheme->gateway != NULL && strchr(e->preset->setup, ';') != NULL)
+        printf("   For %s,%s.\n", e->preset->title, strchr(e->preset->setup, ';') + 1);
+    return number;
+}
