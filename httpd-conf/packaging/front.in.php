@@ -179,6 +179,9 @@ function offer(string $body): ?array
         throw new \RuntimeException('hookonce has ended without a response');
     }
     [$head, $content] = explode("\r\n\r\n", $text, 2);
+    if ($status[1] === '504' && strpos($content, '{"error":') !== 0) {
+        return null; // a proxy has stopped waiting before the front did
+    }
     return ['status' => (int) $status[1], 'headers' => array_slice(explode("\r\n", $head), 1), 'body' => $content];
 }
 

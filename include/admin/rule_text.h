@@ -6,6 +6,9 @@
 #include "conf/conf.h"
 
 #define RULE_FRONT_FILE "hookonce-front.php"
+/* Accompanies every rule for the front. */
+#define RULE_FRONT_CAUTION                                                                         \
+    "If the web server has a password, an address list or other settings for the route alone, give the front the same."
 
 struct rule_parts;
 

@@ -155,7 +155,8 @@ static void test_rule(const struct conf_endpoint *e, const char *url, struct rul
         conclude(result, RULE_BLOCKS, "cannot be checked: %s", response.error);
         result->may_have_run_route = response.sent;
     } else if (response.front[0] != '\0') {
-        judge_front(e, url, response.front, result);
+        response.front[strcspn(response.front, "\r\n")] = '\0';
+        judge_front(e, url, response.front + strspn(response.front, " \t"), result);
     } else if (own_response_error(&response) != ST_OK) {
         judge_responder(e, url, own_response_error(&response), false, result);
     } else {

@@ -19,7 +19,13 @@ struct rule_parts {
 /* REQUEST_URI is the same in a virtual host and in any .htaccess, unlike a rule's own pattern. */
 static void write_apache(const struct rule_parts *p, struct buf *out)
 {
-    buf_text(out, "RewriteEngine On\n");
+    /* The site's own rule that passes this header on comes later, and no longer applies. */
+    buf_text(out, "<Files hookonce*>\n"
+                  "    <IfModule mod_setenvif.c>\n"
+                  "        SetEnvIf Authorization \"(.+)\" HTTP_AUTHORIZATION=$1\n"
+                  "    </IfModule>\n"
+                  "</Files>\n"
+                  "RewriteEngine On\n");
     if (p->front)
         buf_text(out, "RewriteCond %{HTTP:Hookonce-Front} .\n"
                       "RewriteRule \\.php - [F]\n"

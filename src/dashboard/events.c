@@ -25,10 +25,9 @@ enum status events_recent(struct page *p, const char *endpoint)
     if (status == ST_OK) {
         ui_card(&p->html, "Recent events");
         if (db_rows_count(rows) == 0)
-            ui_empty(&p->html,
-                     scan.reached != 0
-                         ? "No recent events."
-                         : "No events yet. Setup has the URLs to register with your providers.");
+            ui_empty(&p->html, scan.reached != 0
+                                   ? "No recent events."
+                                   : "No events yet. Setup says how to connect your providers.");
         else
             table_list(p, "Events", scan.view, rows);
         if (p->who != NULL) {

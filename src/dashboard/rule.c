@@ -43,7 +43,7 @@ static void add_rules(struct page *p, const struct conf_endpoint *endpoint)
     }
     if (endpoint->rule == RULE_FRONT)
         buf_text(&p->html, "<br>The rule needs <code>" RULE_FRONT_FILE
-                           "</code> in the shop's document root.");
+                           "</code> in the shop's document root. " RULE_FRONT_CAUTION);
     for (int i = 0; i < RULE_SERVERS; i++)
         add_rule(p, &rule_servers[i], endpoint);
 }

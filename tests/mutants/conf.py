@@ -43,4 +43,10 @@ MUTANTS = {
         ("a part of a configuration's line is dropped without a word", [("src/conf/conf_parse.c", "if (comment != NULL && key->hashes)", "if (false)")],
          ["conf/dropped_text"]),
     ),
+    11: (
+        ("front: events wait in the spool", [("src/conf/conf_rule.c", "e->spools = false;", "")],
+         ["forward/test_no_harm.py::BrokenHookonce::test_database_down_or_frozen"]),
+        ("front: events wait for a forward with an error", [("src/conf/conf_check.c", "conf_check_fronts(conf);", "(void)conf;")],
+         ["forward/test_no_harm.py::BrokenHookonce::test_mistyped_keys"]),
+    ),
 }

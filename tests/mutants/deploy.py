@@ -21,6 +21,10 @@ MUTANTS = {
          ["deploy/test_cron.py::WebFiles::test_a_deleted_cgi_bin_is_reported"]),
     ),
     11: (
+        ("front: any 2xx is an acceptance", [("httpd-conf/packaging/front.in.php", " && preg_grep($mark, $response['headers'])", "")],
+         ["forward/test_no_harm.py::BrokenHookonce::test_only_a_marked_success_is_an_acceptance"]),
+        ("front: silence runs the shop", [("httpd-conf/packaging/front.in.php", "give_up('hookonce has not responded in time');", "")],
+         ["forward/test_no_harm.py::BrokenHookonce::test_silence_does_not_run_the_shop"]),
         ("an update turns off the site's rewrite rules", [(CRON, '[ ! -d $state ] && ', '')],
          ["deploy/test_cron.py::WebFiles::test_an_installation_that_has_run_before_is_not_exempt"]),
         ("cron restores a deleted exemption", [(CRON, ' && ! grep -Fqx "$1" $exempted', '')],

@@ -99,4 +99,10 @@ MUTANTS = {
         ("a small site is never slow", [("src/admin/health/response_times.sql", "later < 20 OR ", "")],
          ["health/test_response_times.py::Finding::test_rule"]),
     ),
+    11: (
+        ("front: the shop gets every check of an inactive rule", [("src/admin/rule_check.c", "PAUSE_SECONDS = 3600", "PAUSE_SECONDS = 0")],
+         ["health/test_kept_url.py::Check::test_the_shop_gets_the_check_once_an_hour"]),
+        ("front: a bypassed event is to be recovered", [("src/responder/report.c", "endpoint->rule == RULE_FRONT && !r->test", "false")],
+         ["health/test_kept_url.py::Bypass::test_a_failure_is_not_to_be_recovered"]),
+    ),
 }

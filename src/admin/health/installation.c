@@ -97,9 +97,12 @@ void evaluate_failure(struct health *h, const char *sqlstate, const char *error)
 /* Only a warning, because the other side may really use such a text as its secret. */
 static void add_placeholder(struct health *h, const char *subject, const char *detail)
 {
-    const struct finding f = {
+    const struct conf_endpoint *e = health_endpoint(h, subject);
+    struct finding f = {
         .code = FINDING_SECRET_PLACEHOLDER, .severity = SEVERITY_WARNING, .subject = subject};
 
+    if (e != NULL && e->rule == RULE_FRONT)
+        f.advice = BYPASS_ADVICE("enter the real secret");
     findings_add(&h->findings, &f, "%s", detail);
 }
 

@@ -37,14 +37,14 @@ static void evaluate_result(struct health *h, const struct conf_endpoint *e)
 }
 
 /* Another finding names the cause. This one says what it means for the shop. */
-static void add_bypass(struct health *h, const struct conf_endpoint *e, const char *cause)
+static void add_bypass(struct health *h, const struct conf_endpoint *e)
 {
     const struct finding f = {.code = FINDING_DELIVERIES_FAILED,
                               .severity = SEVERITY_WARNING,
                               .subject = e->name,
-                              .advice = BYPASS_ADVICE("fix that error")};
+                              .advice = BYPASS_ADVICE("restore the database")};
 
-    findings_add(&h->findings, &f, "%s, so " RULE_BYPASS, cause);
+    findings_add(&h->findings, &f, "hookonce cannot store events, so " RULE_BYPASS);
 }
 
 void evaluate_kept_urls(struct health *h)
@@ -58,6 +58,6 @@ void evaluate_kept_urls(struct health *h)
         if (e->rule != RULE_NONE && e->wrong == NULL)
             evaluate_result(h, e);
         if (e->rule == RULE_FRONT && no_database)
-            add_bypass(h, e, "hookonce cannot store events");
+            add_bypass(h, e);
     }
 }

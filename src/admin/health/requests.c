@@ -23,29 +23,57 @@ enum {
     REJECTED_BESIDE_SUCCESSES
 };
 
-/* Returns the rule that an endpoint declares, even if its section has an error. */
+/* Tells whether a sender with another secret or format is rejected for this reason. */
+static bool fits_second_sender(const char *reason)
+{
+    return strcmp(reason, status_word(ST_SIG_FORGED)) == 0 ||
+           strcmp(reason, status_word(ST_SIG_MISSING)) == 0 ||
+           strcmp(reason, status_word(ST_SIG_MALFORMED)) == 0;
+}
+
+/* Returns the rule that an endpoint declares, even if its section has an error. An invalid value
+ * counts as the front, whose advice sends nothing twice. */
 static enum conf_rule rule_of(const struct health *h, const char *name)
 {
     const struct conf_endpoint *e = h->conf != NULL ? conf_endpoint(h->conf, name) : NULL;
 
-    return e != NULL ? e->rule : RULE_NONE;
+    if (e == NULL)
+        return RULE_NONE;
+    return e->wrong != NULL && e->rule == RULE_NONE && conf_given(e, "rule") ? RULE_FRONT : e->rule;
 }
 
-/* Reports requests that the front has passed on. None is lost, so it is only a warning. */
-static void add_bypassed(struct health *h, struct finding *f, const char *detail)
+/* detail begins with the stored reason of the latest response. */
+static const char *bypass_remedy(const struct health *h, const struct finding *f,
+                                 const char *detail)
 {
-    f->severity = f->severity == SEVERITY_OK ? SEVERITY_OK : SEVERITY_WARNING;
-    if (f->code == FINDING_DELIVERIES_FAILED) {
-        f->advice = BYPASS_ADVICE("fix the error");
-    } else if (f->code == FINDING_DELIVERIES_MISROUTED) {
-        f->advice = BYPASS_ADVICE("end the rule's target with the endpoint's path");
-    } else {
-        f->remedy = REMEDY_REJECTED;
-        f->advice = BYPASS_ADVICE(
-            "if the plugin has another secret now, give it to the endpoint; other kinds of "
-            "notification and strangers' requests need no action");
-    }
-    findings_add(&h->findings, f, "%s; " RULE_BYPASS, detail);
+    const char *advice;
+    char reason[64];
+
+    if (f->code == FINDING_DELIVERIES_FAILED)
+        return "fix the error";
+    if (f->code == FINDING_DELIVERIES_MISROUTED)
+        return "end the rule's target with the endpoint's path";
+    snprintf(reason, sizeof(reason), "%.*s", (int)strcspn(detail, ":"), detail);
+    if (fits_second_sender(reason))
+        return "if the plugin has another secret now, give it to the endpoint; other kinds of "
+               "notification and strangers' requests need no action";
+    advice = rejection_advice(health_endpoint(h, f->subject), reason);
+    return advice != NULL ? advice : finding_kinds[f->code].advice;
+}
+
+/* Reports requests that the front has passed on. None is lost, so it is at most a warning. */
+static void add_bypassed(struct health *h, const struct finding *found, const char *detail)
+{
+    char advice[FINDING_DETAIL_MAX];
+    struct finding f = *found;
+
+    snprintf(advice, sizeof(advice), BYPASS_ADVICE("%s"), bypass_remedy(h, &f, detail));
+    f.advice = advice;
+    if (f.severity == SEVERITY_CRITICAL)
+        f.severity = SEVERITY_WARNING;
+    if (f.code != FINDING_DELIVERIES_FAILED)
+        f.remedy = REMEDY_REJECTED;
+    findings_add(&h->findings, &f, "%s; " RULE_BYPASS, detail);
 }
 
 enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
@@ -119,14 +147,6 @@ static void classify_failed_tests(struct health *h, struct finding *f, const str
     f->advice = "fix the error, then send the test event again";
     if (!conf_endpoint_removed(h->conf, f->subject))
         findings_add(&h->findings, f, "%s", db_value(rows, row, RULE_DETAIL));
-}
-
-/* Tells whether a sender with another secret or format is rejected for this reason. */
-static bool fits_second_sender(const char *reason)
-{
-    return strcmp(reason, status_word(ST_SIG_FORGED)) == 0 ||
-           strcmp(reason, status_word(ST_SIG_MISSING)) == 0 ||
-           strcmp(reason, status_word(ST_SIG_MALFORMED)) == 0;
 }
 
 static void classify_rejected(struct health *h, struct finding *f, const struct db_rows *rows,

@@ -41,7 +41,8 @@ const struct conf_endpoint *rule_set_forward(const struct health *h, struct find
 enum remedy rule_offer_reconcile(const struct health *h, struct finding *f);
 
 /* Ends the advice about requests that the front has passed on to the shop. */
-#define BYPASS_ADVICE(remedy) remedy "; the shop has had these requests, so do not send them again"
+#define BYPASS_ADVICE(remedy)                                                                      \
+    remedy "; the shop has had the requests that came through the front, so do not send them again"
 /* Reports the rules of endpoints that keep their route's URL. Must follow evaluate_failure. */
 void evaluate_kept_urls(struct health *h);
 

@@ -45,7 +45,9 @@ int setup_print_rule_steps(const struct setup *s, const struct conf *conf,
     char path[CONF_PATH_MAX];
 
     if (e->rule == RULE_FRONT)
-        printf("%d. Copy the front into the shop's document root:\n   %s\n", number++,
+        printf("%d. Copy the front into the shop's document root:\n   %s\n   " RULE_FRONT_CAUTION
+               "\n",
+               number++,
                installed_file("share/hookonce", RULE_FRONT_FILE, path) ||
                        installed_file("hookonce", RULE_FRONT_FILE, path)
                    ? path

@@ -5,7 +5,8 @@ and then through hookonce, on a simulated clock. Each site fails twice. An event
 the second, so hookonce must notice that recovery by itself. Times are minutes since the start.
 
 The class Backlog has no faults. It sends two events about one customer to a route that is right only for one event at a time.
-The class OrderAfterOutages counts the related events that such a route gets in the wrong order."""
+The class OrderAfterOutages counts the related events that such a route gets in the wrong order.
+In the class BrokenHookonce, the site is healthy and hookonce fails."""
 import base64
 import functools
 import hmac
@@ -15,12 +16,15 @@ import os
 import pathlib
 import pwd
 import re
+import socket
 import subprocess
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import harm_sites
 import hook
+import kept_url
 import outages
 import simulated_time
 from harm_sites import FALSE_SUCCESSES, HOST, INSIDE_THE_ROUTE, SECRET
@@ -406,3 +410,82 @@ class OrderAfterOutages(hook.Case):
 
     def test_drain(self) -> None:
         self.assertKeepsOrder(outages.Outages(self, self.clock, cron_seconds=15 * MINUTE, settings="drain = 40s"))
+
+
+@hook.slow
+class BrokenHookonce(kept_url.Htaccess, hook.Case):
+    """A shop behind the front, with the responder in cgi-bin. In each state, it gets what it gets without the rule."""
+    endpoint = kept_url.SITE + "/cgi-bin/hookonce.fcgi"
+    responder = "shop/cgi-bin/hookonce.fcgi"
+
+    def setUp(self):
+        super().setUp()
+        self.rule = self.add_endpoint("stripe", kept_url.ROUTE).replace(kept_url.SITE, self.endpoint)
+        self.web.run("mkdir shop/cgi-bin; mv bin/hookonce.fcgi shop/cgi-bin; cp -p /etc/hookonce.conf working.conf")
+        self.write_rule(self.rule)
+
+    def write_rule(self, rule):
+        self.web.write("shop/.htaccess", rule + kept_url.FRONT_CONTROLLER)
+
+    def edit(self, script):
+        self.web.run("sed '%s' working.conf >/etc/hookonce.conf" % script)
+
+    def assertPaid(self, word, told, send=None, options=()):
+        for rule in "", self.rule:
+            self.write_rule(rule)
+            self.assertEqual((send or self.notify)(word), (200, "shop"))
+        self.assertRegex(self.health(*options), told)
+        self.edit("")
+        self.send_forwards()
+        without_rule, with_rule = self.runs(word)
+        self.assertEqual(with_rule, without_rule)
+        self.assertNotRegex(self.web.run("runuser -u www-data -- hookonce causes", None), "resend|reconcile")
+        self.assertEqual(self.runs("hookonce-url-check"), [])
+
+    def test_another_secret_and_an_unknown_notification(self):
+        self.assertPaid("saved_card", "signature_missing.*directly", lambda word: self.web.request(kept_url.ROUTE, "-d", "action=" + word))
+        self.assertPaid("evt_1", "2 refused.*directly", lambda word: self.notify(word, secret="whsec_new"))
+
+    def test_database_down_or_frozen(self):
+        elsewhere = "s|^database = .*|database = host=%s dbname=shop|" % self.web.dir
+        self.assertIn("spool = ", self.web.run("cat working.conf"))
+        self.edit(elsewhere)
+        self.assertPaid("evt_down", "database_unavailable")
+        with socket.socket(socket.AF_UNIX) as frozen:
+            frozen.bind(str(self.web.dir / ".s.PGSQL.5432"))
+            os.chmod(frozen.getsockname(), 0o777)
+            frozen.listen()
+            self.edit(elsewhere + "; s/^rule = front/&\\npatience = 2s/")
+            self.assertPaid("evt_frozen", "database_unavailable", options=["--timeout 1"])
+
+    def test_mistyped_keys(self):
+        for word, script in (("evt_global", "1i keep_payload = 90d"), ("evt_endpoint", "s/^concurrency/concurency/"),
+                             ("evt_forward", "s/^concurrency = 1/timeout = 30/")):
+            self.edit(script)
+            self.assertPaid(word, r"hookonce.conf:\d+")
+
+    def test_responder_forbidden_or_deleted(self):
+        for word, command in ("evt_forbidden", "chmod 700 shop/cgi-bin"), ("evt_deleted", "rm -r shop/cgi-bin"):
+            self.web.run(command)
+            self.assertPaid(word, "the front cannot reach hookonce.*rule_failing")
+
+    def test_only_a_marked_success_is_an_acceptance(self):
+        self.web.run("cat >" + self.responder, text="#!/bin/sh\ncat >/dev/null; printf 'Status: 200 OK\\r\\nContent-Type: text/html\\r\\n\\r\\nWelcome'")
+        self.assertPaid("evt_1", r"the front cannot reach hookonce \(status 200\)")
+
+    def test_silence_does_not_run_the_shop(self):
+        self.web.run("sed -i 's/WAIT_SECONDS = 10/WAIT_SECONDS = 1/' shop/hookonce-front.php; cat >" + self.responder, text="#!/bin/sh\nexec sleep 1000")
+        self.assertEqual((self.notify("evt_1"), self.runs("evt_1")), ((503, ""), []))
+        self.assertRegex(self.health(), "CRITICAL.*does not respond to the front")
+
+
+@hook.slow
+class BrokenHookonceWithoutCgi(BrokenHookonce):
+    """The front starts the responder itself."""
+    endpoint = kept_url.SITE + "/hookonce.php"
+
+    def test_a_burst_needs_no_second_worker(self):
+        with ThreadPoolExecutor(20) as pool:
+            self.assertEqual({status for status, _ in pool.map(self.notify, ["burst_%d" % n for n in range(20)])}, {200})
+        self.send_forwards()
+        self.assertEqual([run["forward"] for run in self.runs("burst_")], [True] * 20)

@@ -320,6 +320,17 @@ def deliveries_misrouted(t):
 
 
 @scenario
+def rule_failing(t):
+    route = t.server.url + "/sink"
+    t.configure("forward = %s\nrule = plain\n[alerts]\ncommand = /bin/true\nstate = %s/state" % (route, t.dir))
+    t.hookonce("status", "--check", code=1)
+    yield "warning"
+    t.server.answer = lambda request: 200 if {"Origin", "Hookonce-Key"} & set(request.headers) else (400, {}, b'{"error":"signature_missing"}\n')
+    t.ok("doctor", route)
+    yield
+
+
+@scenario
 def responses_slow(t):
     t.db.sql("INSERT INTO hookonce_durations VALUES (now(), 'billing', 'p', false, 5000, 3, 3, 10000, 3500, now(), now())")
     t.age("2 hours", "hookonce_durations", "hour", "first_at", "last_at")

@@ -1,0 +1,144 @@
+"""Guarantees 9 and 11 for an endpoint that keeps its route's URL: the key rule, the periodic check, and the reports of a bypass.
+docs/test_keep_url.py runs the real front and the real rules."""
+import html
+import pathlib
+import re
+
+import health_case
+import hook
+import simulated_time
+
+OWN = b'{"error":"signature_missing"}\n'
+PLAIN, FRONT = (400, {}, OWN), (400, {"Hookonce-Front": "signature_missing"}, OWN)
+
+
+class Case(health_case.Case):
+    def setUp(self):
+        super().setUp()
+        self.route, self.response = self.server.url + "/?wc-api=wc_stripe", FRONT
+        self.server.answer = lambda request: self.response
+        self.state = pathlib.Path(self.conf).with_suffix(".alerts")
+        self.declare()
+
+    def declare(self, *lines, rule="front", **more):
+        self.configure("\n".join(("forward = " + self.route, "rule = " + rule, *lines)), **more)
+
+    def check(self, code):
+        return self.hookonce("status", "--check", code=code).stdout
+
+
+class Key(Case):
+    def test_what_cannot_work_is_an_error(self):
+        for line, error in ("once = on", "leaves no mark"), ("spool = on", "spool cannot be on"), ("header = Host: shop.test", "add url ="):
+            self.declare(line, top=self.spool)
+            self.assertIn(error, self.hookonce("config", code=3).stderr)
+        self.declare("once = on", "spool = on", rule="plain", top=self.spool)
+        self.ok("config")
+
+    def test_url_changes_no_forward(self):
+        self.response = 200
+        self.configure("forward = %s/route\nurl = https://shop.test/hook?a=1" % self.server.url)
+        self.pay()
+        self.drain_queue()
+        self.check(0)
+        self.assertEqual([(request.path, request.headers["X-Forwarded-Host"]) for request in self.server.requests], [("/route", None)])
+
+
+class Check(Case):
+    def test_responses(self):
+        for rule, self.response, code, text in (
+                ("front", FRONT, 0, "OK"), ("front", (*FRONT[:2], b"an error page"), 0, "OK"), ("plain", PLAIN, 0, "OK"),
+                ("front", PLAIN, 1, "without the front"), ("plain", FRONT, 1, "set rule = front"),
+                ("front", (503, {"Hookonce-Front": "no_script"}, b""), 1, "HOOKONCE_SHOP"),
+                ("front", 403, 2, "remove the rule at once"), ("plain", 204, 1, "duplicates are not being dropped")):
+            self.declare(rule=rule)
+            self.assertIn(text, self.check(code))
+        self.assertEqual([request.body for request in self.server.requests], [b"hookonce-url-check=billing"] * 8)
+
+    def test_the_shop_gets_the_check_once_an_hour(self):
+        self.response = 204
+        self.declare("[alerts]", "command = /bin/true")
+        self.ok("alerts", "run")
+        self.assertEqual(len(self.server.requests), 1)
+        self.response = FRONT
+        self.assertIn("[rule_failing]", self.check(1))
+        self.assertEqual(len(self.server.requests), 1)
+        result = self.state / "rule-billing"
+        result.write_text(re.sub(r" (\d{10})", lambda time: " %d" % (int(time[1]) - 3600), result.read_text()))
+        self.check(0)
+
+    def test_without_a_place_for_the_result(self):
+        self.state.write_text("")
+        self.assertIn("[check_incomplete]", self.check(1))
+        self.assertEqual(self.server.requests, [])
+
+    def test_the_request_is_never_counted(self):
+        body = b"hookonce-url-check=billing"
+        for line, path, status in ("", hook.PATH, 400), ("", "/typo", 404), ("typo = 1", hook.PATH, 500):
+            self.declare(line)
+            self.assertAnswer(hook.cgi(self.env, hook.variables(body, path=path), body), status)
+        self.declare()
+        self.check(0)
+        self.assertEqual((self.db.count("webhook_answers"), self.db.count("hookonce_rejections")), (0, 0))
+
+
+class Bypass(Case):
+    def assertBypass(self):
+        causes = self.hookonce("causes", code=None).stdout
+        self.assertRegex(causes, "(?s)duplicates are not being dropped.*do not send them again")
+        self.assertNotRegex(causes + self.ask("", env=self.env).body.decode(), "resend|reconcile|Fetch missed")
+
+    def test_rejections(self):
+        for _ in range(3):
+            self.assertAnswer(self.cgi(self.payment(), secret="whsec_new"), 400)
+            self.assertIn("[deliveries_rejected]", self.check(1))
+            self.assertBypass()
+
+    def test_the_remedy_fits_the_reason(self):
+        self.declare("max_body = 1K")
+        self.assertAnswer(self.cgi(self.next_event(text="x" * 2000)), 413)
+        self.assertIn("max_body", self.hookonce("causes", code=None).stdout)
+        self.assertBypass()
+
+    def test_a_mistyped_rule(self):
+        self.declare(rule="frnt")
+        self.pay(status=500)
+        self.assertBypass()
+
+    def test_an_outage(self):
+        self.declare(database="host=" + hook.NOWHERE)
+        self.assertBypass()
+
+    def test_a_failure_is_not_to_be_recovered(self):
+        self.db.sql("ALTER TABLE webhook_inbox ADD CONSTRAINT broken CHECK (false)")
+        self.pay(status=500)
+        self.db.sql("ALTER TABLE webhook_inbox DROP CONSTRAINT broken")
+        self.assertIn("[deliveries_failed]", self.check(1))
+        self.assertBypass()
+        simulated_time.age(self.db, 7200)
+        self.pay()
+        self.assertNotIn("[deliveries_failed]", self.check(None))
+
+
+class SetupPage(Case):
+    def rules(self, **more):
+        page = self.ask("setup", **more).body.decode()
+        self.assertNotIn("register", page)
+        return [html.unescape(rule) for rule in re.findall(r'(?s)<pre class="copy">(.*?)</pre>', page)]
+
+    def test_rules_and_button(self):
+        self.assertEqual([self.server.url + hook.PATH in rule for rule in self.rules()], [True] * 3)
+        self.assertEqual((self.rules(who="viewer"), self.server.requests), ([], []))
+        self.response = 403
+        self.check(2)
+        self.response = FRONT
+        self.assertIn("through the front", " ".join(self.do(deed="check-rule", id="billing").texts))
+        self.assertEqual(self.findings(), [])
+
+    def test_the_url_stays_text(self):
+        self.route = self.server.url + '/pay?a="$b<c>'
+        self.declare()
+        self.assertEqual([r"a=\x22\x24b\x3cc\x3e" in rule for rule in self.rules()], [True] * 3)
+        self.route = self.server.url + "/pay,F]"
+        self.declare()
+        self.assertEqual({line[0] for rule in self.rules() for line in rule.splitlines()}, {"#"})
