@@ -33,6 +33,10 @@ enum status id_same_event(const struct scheme *scheme, const char *type, const c
  * nothing. */
 void id_of_content(const struct scheme *scheme, const char *type, const char *payload,
                    struct buf *out);
+/* Writes the id that a scheme's previous_id gives a whole body's payload, if that consists of
+ * members, and otherwise nothing. The rules must have no constants. */
+void id_of_previous_members(const struct scheme *scheme, const char *type, const char *payload,
+                            struct buf *out);
 
 enum id_match { ID_SAME, ID_DIFFERENT, ID_AMBIGUOUS };
 

@@ -49,7 +49,8 @@ enum status variants_list(struct db *db, const struct view *view,
                        rows);
 }
 
-/* The new event id is the same for a variant and its retries, so the inbox accepts only one. */
+/* The new event id is the same for a variant and its retries, so the inbox accepts only one.
+ * inbox/receipt_key.c computes it too. */
 static const char variant_sql[] =
     "SELECT provider, endpoint, event_type, payload,\n"
     "       left(event_id, 55) || '.variant.' || left(encode(core_digest, 'hex'), 24),\n"

@@ -3,6 +3,7 @@
 #include "conf/placeholder.h"
 #include "conf/preset.h"
 #include "conf_keys.h"
+#include "provider/gateway.h"
 #include "provider/request_context.h"
 
 #include <stdint.h>
@@ -476,7 +477,8 @@ static void apply_preset(struct conf_reader *r, const struct preset *preset)
 {
     const struct conf_endpoint *e = r->target.endpoint;
     int line = conf_line_of(e, "provider"), own_claims = e->own.jwt.claim_count;
-    const bool own_id = conf_given(e, "id");
+    const bool replaces_ids =
+        conf_given(e, "id") || (conf_given(e, "previous_id") && gateway_find(preset->name) != NULL);
     char *text, *next, *value;
     struct buf keys;
 
@@ -499,7 +501,7 @@ static void apply_preset(struct conf_reader *r, const struct preset *preset)
         if (value == NULL)
             continue;
         *value = '\0';
-        if (own_id)
+        if (replaces_ids)
             keep_id_rule(r, text, value + strlen(" = "), line);
         if (strcmp(text, "context") == 0 && strstr(value + 1, REQUEST_CONTEXT_WHOLE_QUERY) != NULL)
             add_preset_context(&r->target, value + strlen(" = "));

@@ -15,18 +15,25 @@
 
 enum { INDEX, KEY, PREVIOUS_KEY, TYPE, STORED_PAYLOAD, PAYLOAD, SAME_DIGEST };
 
+static const struct db_limits until_deadline = {.by_index = true};
+
 /* The older ids of scheme_table.c are looked up by the statements that write receipts. */
 static bool has_previous_id(const struct conf_endpoint *e)
 {
     return e->own.older_id[0].where != NULL || e->policy.scheme->former != NULL;
 }
 
+/* Returns whether a request is a single notification of a gateway. */
+static bool is_notification(const struct request *r)
+{
+    return r->endpoint->policy.scheme->gateway != NULL && r->elements.get == NULL;
+}
+
 /* Returns whether a gateway's notification may have been spooled under its previous id. */
 static bool may_have_outdated_id(const struct request *r)
 {
-    return r->spooled_ms > 0 && r->endpoint->policy.scheme->gateway != NULL &&
-           has_previous_id(r->endpoint) && r->elements.get == NULL && r->event.older_id == NULL &&
-           !event_recurs(r->endpoint, &r->event);
+    return r->spooled_ms > 0 && is_notification(r) && has_previous_id(r->endpoint) &&
+           r->event.older_id == NULL && !event_recurs(r->endpoint, &r->event);
 }
 
 static void add_event(const struct request *r, int i, const struct event *event, void *array)
@@ -76,6 +83,31 @@ static enum status add_both_ids(const struct request *r, struct jsonbuild *wante
     return status;
 }
 
+/* Writes a notification's id under the previous_id of its gateway's preset, if the endpoint's own
+ * id or previous_id has replaced that rule. 1.6.0 stored notifications under it. */
+static enum status read_preset_id(const struct request *r, struct buf *id)
+{
+    buf_init(id, INT_MAX);
+    if (is_notification(r))
+        id_of_previous_members(&r->endpoint->former, r->event.type, r->event.text, id);
+    return buf_status(id, ST_NOMEM);
+}
+
+static enum status add_preset_id(const struct request *r, struct jsonbuild *wanted)
+{
+    struct buf id;
+    enum status status = read_preset_id(r, &id);
+
+    if (status == ST_OK && id.len > 0 && strcmp(id.data, r->event.id) != 0) {
+        struct event event = r->event;
+
+        event.older_id = id.data;
+        add_event(r, 0, &event, wanted);
+    }
+    buf_release(&id);
+    return status;
+}
+
 /* Compares an event with a purged receipt under its previous id. If that is ambiguous, it is a
  * duplicate whose body is kept for review: applying it could double it, and dropping it could lose
  * it. */
@@ -83,20 +115,30 @@ static enum status compare_purged(struct request *r, int row, bool *same)
 {
     const struct db_rows *rows = r->key_rows;
     enum id_match match = ID_SAME;
-    enum status status = ST_OK;
+    struct scheme scheme = *r->endpoint->policy.scheme;
+    struct buf preset_id;
+    enum status status = read_preset_id(r, &preset_id);
 
-    if (!db_true(rows, row, SAME_DIGEST))
-        status = id_match_purged(r->endpoint->policy.scheme, db_value(rows, row, TYPE),
-                                 db_value(rows, row, PAYLOAD),
+    if (status == ST_OK && preset_id.len > 0 &&
+        strcmp(preset_id.data, db_value(rows, row, PREVIOUS_KEY)) == 0) {
+        /* Evaluate the receipt by the rules that gave it its id. */
+        scheme.former = NULL;
+        memcpy(scheme.older_id, r->endpoint->former.older_id, sizeof(scheme.older_id));
+    }
+    buf_release(&preset_id);
+    if (status == ST_OK && !db_true(rows, row, SAME_DIGEST))
+        status = id_match_purged(&scheme, db_value(rows, row, TYPE), db_value(rows, row, PAYLOAD),
                                  db_value(rows, row, SAME_DIGEST) != NULL, &match);
     *same = match != ID_DIFFERENT;
     r->ambiguous_key |= match == ID_AMBIGUOUS;
     return status;
 }
 
+/* An event may have several rows, of which one with its receipt decides. */
 static enum status take_key(struct request *r, int row)
 {
     const struct db_rows *rows = r->key_rows;
+    const char **key = &r->keys[db_number(rows, row, INDEX)];
     const char *stored = db_value(rows, row, STORED_PAYLOAD);
     bool same = db_value(rows, row, PREVIOUS_KEY) != NULL;
     enum status status = ST_OK;
@@ -108,7 +150,8 @@ static enum status take_key(struct request *r, int row)
                                db_value(rows, row, PAYLOAD), stored, &same);
     else if (same)
         status = compare_purged(r, row, &same);
-    r->keys[db_number(rows, row, INDEX)] = db_value(rows, row, same ? PREVIOUS_KEY : KEY);
+    if (same || *key == NULL)
+        *key = db_value(rows, row, same ? PREVIOUS_KEY : KEY);
     return status;
 }
 
@@ -116,13 +159,55 @@ static enum status take_key(struct request *r, int row)
 static enum status query_keys(struct db *db, struct request *r, const char *sql,
                               const struct db_params *params)
 {
-    static const struct db_limits until_deadline = {.by_index = true};
-
     request_forget_keys(r);
     r->keys = calloc((size_t)r->elements.count + 1, sizeof(*r->keys));
     if (r->keys == NULL)
         return ST_NOMEM;
     return db_transaction(db, &until_deadline, sql, params, &r->key_rows);
+}
+
+/* Returns the id that variants apply (admin/variants.c) gives a variant of the receipt $3 with the
+ * type $4 and the payload $5, unless the event has a receipt under $6. */
+static const char variant_key_sql[] =
+    "SELECT left(event_id, 55) || '.variant.' || left(encode(core_digest, 'hex'), 24)\n"
+    "  FROM webhook_variants\n"
+    " WHERE (provider, endpoint, event_id, event_type) = ($1, $2, $3, $4)\n"
+    "   AND (payload = $5::jsonb OR digest = sha256(convert_to(\n"
+    "          jsonb_build_array(event_id, event_type, $5::jsonb)::text, 'UTF8')))\n"
+    "   AND NOT EXISTS (SELECT FROM webhook_inbox\n"
+    "                    WHERE (provider, endpoint, event_id) = ($1, $2, $6))\n"
+    " ORDER BY applied_as IS NULL, id LIMIT 1";
+
+/* If a different notification has this one's previous id, this one may have been kept as its
+ * variant. It then takes the variant's key, so that a retry and variants apply store one event. */
+static enum status take_variant_key(struct db *db, struct request *r)
+{
+    for (int row = 0; row < db_rows_count(r->key_rows); row++) {
+        const char *previous = db_value(r->key_rows, row, PREVIOUS_KEY);
+        struct db_params params = {0};
+        struct db_rows *found = NULL;
+        enum status status;
+
+        if (previous == NULL || strcmp(previous, r->keys[0]) == 0)
+            continue;
+        db_text(&params, r->endpoint->policy.scheme->provider);
+        db_text(&params, r->endpoint->name);
+        db_text(&params, previous);
+        db_text(&params, r->event.type);
+        db_text(&params, r->event.text);
+        db_text(&params, r->keys[0]);
+        status = db_transaction(db, &until_deadline, variant_key_sql, &params, &found);
+        if (status == ST_OK && db_rows_count(found) > 0) {
+            db_rows_free(r->key_rows);
+            r->key_rows = found;
+            r->keys[0] = db_value(found, 0, DB_ONLY_COLUMN);
+            return ST_OK;
+        }
+        db_rows_free(found);
+        if (status != ST_OK)
+            return status;
+    }
+    return ST_OK;
 }
 
 static enum status look_up(struct db *db, struct request *r, const char *events)
@@ -137,6 +222,8 @@ static enum status look_up(struct db *db, struct request *r, const char *events)
 
     for (int row = 0; status == ST_OK && row < db_rows_count(r->key_rows); row++)
         status = take_key(r, row);
+    if (status == ST_OK && is_notification(r) && !event_recurs(r->endpoint, &r->event))
+        status = take_variant_key(db, r);
     return status;
 }
 
@@ -213,9 +300,10 @@ enum status receipt_keys_choose(struct db *db, struct request *r)
     if (!conf_recurs(r->endpoint, NULL) && !has_previous_id(r->endpoint))
         return ST_OK;
     wanted = jsonbuild_new_array(&events);
-    if (may_have_outdated_id(r))
+    status = add_preset_id(r, &wanted);
+    if (status == ST_OK && may_have_outdated_id(r))
         status = add_both_ids(r, &wanted);
-    else
+    else if (status == ST_OK)
         status = request_describe(r, add_event, &wanted);
     if (status == ST_OK)
         status = buf_status(&events, ST_NOMEM);

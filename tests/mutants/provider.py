@@ -133,6 +133,12 @@ MUTANTS = {
          ["receive/test_bodies.py::Forms::test_unreadable"]),
     ),
     10: (
+        ("an own id hides the preset's previous id", [("src/inbox/receipt_key.c", "same || *key == NULL", "true")],
+         ["upgrade/test_release48_gateways.py::PreviousIds::test_own_id"]),
+        ("the retry of an applied variant is a new event", [("src/inbox/receipt_key.c", "db_rows_count(found) > 0", "false")],
+         ["upgrade/test_release48_gateways.py::PreviousIds::test_a_variant_is_applied_and_then_retried"]),
+        ("the retry of an erased notification is a new event", [("src/provider/event/id_rules.c", "other_digest && scheme->gateway", "scheme->gateway")],
+         ["upgrade/test_release48_gateways.py::PreviousIds::test_erased_without_a_digest"]),
         ("a notification that 1.6.0 spooled is not found under its current id", [("src/provider/event/id_rules.c", '"content") != 0', '"digest") != 0')],
          ["upgrade/test_release48_gateways.py::PreviousIds::test_a_retry_overtakes_the_spool"]),
         ("a forward's header names are in lower case", [("src/provider/resign/resign.c", "header_name_spell(h->signatures, h->target->listed, name, lines);", "buf_text(lines, name);")],

@@ -188,6 +188,21 @@ void id_of_content(const struct scheme *scheme, const char *type, const char *pa
     buf_release(&content);
 }
 
+void id_of_previous_members(const struct scheme *scheme, const char *type, const char *payload,
+                            struct buf *out)
+{
+    struct buf lines;
+
+    buf_init(&lines, INT_MAX);
+    if (choose_rule(scheme, scheme->older_id, type, payload, &lines) == MEMBER) {
+        for (size_t i = 0; i + 1 < lines.len; i++)
+            buf_add(out, lines.data[i] == '\n' ? ":" : &lines.data[i], 1);
+    }
+    if (buf_failed(&lines))
+        buf_starve(out);
+    buf_release(&lines);
+}
+
 /* Sets *changes if a retry may alter the payload. */
 static enum status changes_on_retry(const struct scheme *scheme, const char *payload, bool *changes)
 {
@@ -219,7 +234,7 @@ enum status id_match_purged(const struct scheme *scheme, const char *type, const
     buf_release(&members);
     if ((inputs & DIGEST) != 0 || id_named_request(scheme, type))
         *match = ID_SAME;
-    else if (scheme->gateway != NULL && scheme->retry_changes == NULL)
+    else if (other_digest && scheme->gateway != NULL && scheme->retry_changes == NULL)
         *match = ID_DIFFERENT; /* or a purged first payment would hold back all its renewals */
     else
         *match = other_digest && !changes ? ID_DIFFERENT : ID_AMBIGUOUS;

@@ -15,6 +15,8 @@ FIRST, LATER = 0, 1
 class PreviousIds(hook.Case):
     """The current responder stands in for the release, with each preset's previous_id as its id."""
     old = releases.NEW
+    own_keys = ""
+    text = 'Żółć "/\\'
 
     def old_keys(self, name: str) -> str:
         self.write_conf(gateways.section(name))
@@ -29,11 +31,11 @@ class PreviousIds(hook.Case):
         self.addCleanup(shutil.rmtree, self.spool)
 
     def configure(self, old: bool = False, spool: bool = False, **options: str) -> None:
-        sections = ["%s%sforward = %s\nsuccess_text = *" % (gateways.section(name), self.old_keys(name) if old else "", self.shop.url) for name in NAMES]
+        sections = ["%s%sforward = %s\nsuccess_text = *" % (gateways.section(name), self.old_keys(name) if old else self.own_keys, self.shop.url) for name in NAMES]
         self.write_conf("spool = " + self.spool if spool else "", *sections, **options)
 
     def requests(self, which: int) -> list[tuple[dict[str, str], bytes]]:
-        signed = {name: gateways.sign(name, gateways.payment(name, text='Żółć "/\\', **gateways.SIMILAR[name][which])) for name in NAMES}
+        signed = {name: gateways.sign(name, gateways.payment(name, text=self.text, **gateways.SIMILAR[name][which])) for name in NAMES}
         return [(hook.variables(body, path="/webhooks/" + name, **variables), body) for name, (variables, body) in signed.items()]
 
     def notify_old(self, which: int, word: str) -> None:
@@ -69,6 +71,52 @@ class PreviousIds(hook.Case):
         self.hookonce("purge", "--payload", "30d")
         self.assertEqual(self.db.sql("SELECT DISTINCT payload FROM webhook_inbox"), [("{}",)])
         self.check()
+
+    def test_own_id(self) -> None:
+        self.own_keys = "id = body:mb_transaction_id\nid = digest\n"
+        self.test_stored()
+
+    def test_own_id_and_purged(self) -> None:
+        self.own_keys = "id = body:mb_transaction_id\nid = digest\n"
+        self.test_purged()
+
+    def test_own_previous_id(self) -> None:
+        self.own_keys = "previous_id = body:mb_transaction_id\n"
+        self.test_stored()
+
+    def keep_variants(self) -> None:
+        self.notify_old(FIRST, "accepted")
+        self.notify_old(LATER, "duplicate")
+
+    def apply_variants(self) -> None:
+        for (variant,) in self.db.sql("SELECT id FROM webhook_variants"):
+            self.hookonce("variants", "apply", variant, "--yes")
+
+    def check_variants(self) -> None:
+        self.notify(LATER, "duplicate")
+        self.drain()
+        self.assertCountEqual([got.body for got in self.shop.requests], [body for _, body in self.requests(FIRST) + self.requests(LATER)])
+        self.assertEqual(self.db.sql("SELECT id FROM webhook_reviews WHERE resolved_at IS NULL"), [])
+
+    def test_a_variant_is_applied_and_then_retried(self) -> None:
+        self.keep_variants()
+        self.apply_variants()
+        self.check_variants()
+
+    def test_a_variant_is_retried_and_then_applied(self) -> None:
+        self.keep_variants()
+        self.notify(LATER, "accepted")
+        self.apply_variants()
+        self.check_variants()
+
+    def test_erased_without_a_digest(self) -> None:
+        self.text = "ann@example.org M\ufffdller"
+        self.notify_old(FIRST, "accepted")
+        self.drain()
+        self.hookonce("erase", "ann@example.org", "--yes")
+        self.assertEqual(self.db.sql("SELECT length(purged_digest) FROM webhook_inbox"), [("0",)] * len(NAMES))
+        self.notify(FIRST, "duplicate")
+        self.assertEqual(self.db.counts("webhook_inbox", "webhook_reviews"), [len(NAMES)] * 2)
 
     def test_spooled(self) -> None:
         """The first notification keeps its id, and with it the key of its forward."""
