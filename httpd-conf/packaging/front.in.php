@@ -39,7 +39,8 @@ function main(): void
         if ($response === null) {
             give_up('hookonce has not responded in time');
         }
-        if (is_acceptance($response)) {
+        // hookonce selftest sends invalid requests on purpose, and they are not for the shop.
+        if (is_acceptance($response) || isset($_SERVER['HTTP_HOOKONCE_TEST_SIGNATURE'])) {
             relay($response);
         }
         $reason = "status $response[status]";

@@ -49,6 +49,7 @@ class Install(unittest.TestCase):
             self.assertIn("opt/hooks/share/doc/hookonce/db/001_inbox.sql", installed)
             self.assertEqual(installed["srv/fcgi/hookonce.fcgi"][0], 0o755)
             self.assertEqual([path for path in COPIED if "opt/hooks/share/doc/hookonce/guides/examples/" + path not in installed], [])
+            self.assertIn("opt/hooks/share/hookonce/hookonce-front.php", installed)
             self.assertEqual(sorted(path.rsplit(".")[-1] for path in installed if path.startswith("opt/hooks/share/hookonce/sdk/")),
                              ["gem", "tgz", "whl", "zip", "zip"])
             texts = {path: text for path, (_, text) in installed.items() if text is not None and not text.startswith(b"\x7fELF")}

@@ -42,6 +42,9 @@ class Rules:
 
         self.assertIn(output.strip(), self.web.run(doctor, None))
         self.assertNotIn("rule", self.health())
+        before = self.runs("")
+        self.web.run("hookonce selftest '%s'" % (SITE + PRETTY))
+        self.assertEqual(self.runs(""), before)
         for name, route in routes.items():
             self.assertTaken("evt_" + name, route)
             self.assertEqual(self.notify("direct_" + name, route, "-u", "gateway:word", "-H", "Hookonce-Shop: /cart.php", secret="another"), SHOP)
