@@ -30,7 +30,8 @@ struct reconcile_seen_types; /* types that the endpoint has received */
 struct route_history {
     int64_t last_arrival;                  /* when the provider last delivered a new event */
     int64_t reviewed_from, reviewed_until; /* of the events left to an operator; 0: none */
-    bool resolved;                         /* the operator has decided not to send those */
+    struct buf resolved; /* each struct period whose events an operator has decided not to send */
+    bool bypassed;       /* the route has acknowledged an event since last_arrival */
     bool needs_operator; /* a later arrival does not release what this run holds back */
 };
 

@@ -98,6 +98,7 @@ static enum status run_provider(struct reconcile *r)
 
     buf_init(&r->ambiguous_types, SIZE_MAX - 1);
     buf_init(&r->held_types, SIZE_MAX - 1);
+    buf_init(&r->route.resolved, SIZE_MAX - 1);
     buf_init(&r->subjects, SIZE_MAX - 1);
     r->web = web_new();
     r->responder = responder_new();
@@ -109,6 +110,7 @@ static enum status run_provider(struct reconcile *r)
     say_notices(r);
     buf_release(&r->ambiguous_types);
     buf_release(&r->held_types);
+    buf_release(&r->route.resolved);
     buf_release(&r->subjects);
     subscriptions_free(r->webhooks);
     subscriptions_free(r->subscriptions);

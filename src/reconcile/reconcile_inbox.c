@@ -256,6 +256,10 @@ void reconcile_count(struct reconcile *r, const struct provider_event *event)
     r->found++;
     r->missing += event->state == EVENT_MISSING;
     r->unhandled += event->state == EVENT_UNHANDLED;
+    /* The command of a reopened review must not send what an operator has decided against. */
+    if ((event->state == EVENT_HELD || (r->lacks_webhook && !r->since_given)) &&
+        reconcile_is_resolved(r, event))
+        return;
     if (event->state == EVENT_AMBIGUOUS)
         note_left_out(r, event, &r->ambiguous_types);
     if (event->state == EVENT_HELD) {

@@ -100,6 +100,12 @@ enum status reconcile_record(struct reconcile *r) MUST_CHECK;
 
 /* reconcile_route.c */
 
+struct period {
+    int64_t from, until; /* both inclusive */
+};
+/* Returns whether an operator has resolved a review that held back the event. */
+bool reconcile_is_resolved(const struct reconcile *r,
+                           const struct provider_event *event) MUST_CHECK;
 /* Returns whether a webhook's URL has the endpoint's path, or is its key url. */
 bool reconcile_leads_here(const struct reconcile *r, const char *url) MUST_CHECK;
 /* Returns whether a URL reaches the endpoint's route, unless a web server's rule intervenes. */
@@ -216,6 +222,7 @@ struct recipients {
     bool route;             /* one has the route's URL */
     bool endpoint;          /* the endpoint has a webhook with a URL of its own, */
     bool endpoint_changed;  /* which was changed after the event */
+    bool replaced;          /* that webhook is disabled, and another one gets the event */
     int64_t others_changed; /* the latest change of the others */
 };
 /* Empties r->subscriptions and r->webhooks, which means that they are unknown. ST_NOMEM. */
@@ -229,6 +236,7 @@ enum status subscriptions_add(struct reconcile *r, const struct subscription *s)
 enum subscribed subscriptions_cover(const struct reconcile *r, const char *type, int64_t created);
 struct recipients subscriptions_recipients(const struct reconcile *r,
                                            const struct provider_event *event);
+bool subscriptions_have_route(const struct subscriptions *subscriptions);
 bool subscriptions_known(const struct subscriptions *subscriptions);
 /* Returns whether Stripe says that the endpoint gets thin events. */
 bool subscriptions_have_thin(const struct subscriptions *subscriptions);

@@ -38,9 +38,28 @@ static enum status read_receipts(struct reconcile *r, struct history *h)
     return status;
 }
 
+static enum status read_resolved_periods(struct reconcile *r)
+{
+    enum { FROM, UNTIL };
+    struct db_rows *rows = NULL;
+    enum status status =
+        reconcile_query(r,
+                        SQL(reconcile_resolved_periods, .reconciled = reconcile_bind(r),
+                            .subject = TEXT(SHORTFALL_PREFIX SHORTFALL_WEBHOOK)),
+                        &rows);
+
+    for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++) {
+        const struct period period = {db_number(rows, i, FROM), db_number(rows, i, UNTIL)};
+
+        buf_add(&r->route.resolved, &period, sizeof(period));
+    }
+    db_rows_free(rows);
+    return buf_failed(&r->route.resolved) ? ST_NOMEM : status;
+}
+
 static enum status read_route_history(struct reconcile *r)
 {
-    enum { LAST_ARRIVAL, FROM, UNTIL, IS_RESOLVED };
+    enum { LAST_ARRIVAL, FROM, UNTIL };
     struct db_rows *rows = NULL;
     enum status status;
 
@@ -54,11 +73,10 @@ static enum status read_route_history(struct reconcile *r)
         r->route.last_arrival = db_number(rows, 0, LAST_ARRIVAL);
         r->route.reviewed_from = db_number(rows, 0, FROM);
         r->route.reviewed_until = db_number(rows, 0, UNTIL);
-        r->route.resolved = db_true(rows, 0, IS_RESOLVED);
-        r->route.needs_operator = r->route.reviewed_from != 0 && !r->route.resolved;
+        r->route.needs_operator = r->route.reviewed_from != 0;
     }
     db_rows_free(rows);
-    return status;
+    return status == ST_OK ? read_resolved_periods(r) : status;
 }
 
 static enum status refine_gap(struct reconcile *r, struct history *h)

@@ -54,6 +54,17 @@ bool reconcile_leads_here(const struct reconcile *r, const char *url)
     return is_public_url(r->endpoint, url) || conf_url_reaches(r->conf, without_query, r->endpoint);
 }
 
+bool reconcile_is_resolved(const struct reconcile *r, const struct provider_event *event)
+{
+    const struct period *all = (const struct period *)r->route.resolved.data;
+
+    for (size_t i = 0; i < r->route.resolved.len / sizeof(*all); i++) {
+        if (event->created >= all[i].from && event->created <= all[i].until)
+            return true;
+    }
+    return false;
+}
+
 static bool is_reviewed(const struct reconcile *r, const struct provider_event *event)
 {
     return event->created >= r->route.reviewed_from && event->created <= r->route.reviewed_until;
@@ -72,12 +83,10 @@ static bool failed_everywhere(const struct reconcile *r, const struct provider_e
 static bool may_have_had(const struct reconcile *r, const struct provider_event *event,
                          const struct recipients *to)
 {
-    if (is_reviewed(r, event) && r->route.resolved)
+    if (is_reviewed(r, event) || to->replaced || r->route.bypassed)
         return true;
     if (failed_everywhere(r, event, to))
         return false;
-    if (is_reviewed(r, event))
-        return true;
     if (to->endpoint) /* before a change, its webhook may have had the route's URL */
         return to->route || to->endpoint_changed;
     if (event->acknowledged) /* but not by hookonce */
@@ -91,11 +100,13 @@ bool reconcile_holds_back(struct reconcile *r, const struct provider_event *even
 
     if (r->since_given || !reconcile_has_route(r->endpoint))
         return false;
+    if (reconcile_is_resolved(r, event))
+        return true;
     to = subscriptions_recipients(r, event);
     if (!may_have_had(r, event, &to))
         return false;
     /* At the route's URL, the next arrival may only mean that the rule or the webhook is back. */
-    if (to.route || r->endpoint->rule != RULE_NONE || is_reviewed(r, event))
+    if (to.route || to.replaced || r->endpoint->rule != RULE_NONE)
         r->route.needs_operator = true;
     return true;
 }

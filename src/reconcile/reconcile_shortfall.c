@@ -39,12 +39,12 @@ static enum status open_review(struct reconcile *r, const struct shortfall *s,
 
     text_clean(error, sizeof(error), s->error, sizeof(error), 0);
     write_advice(r, s, advice);
-    return reconcile_query(r,
-                           SQL(reconcile_open_review, .shortfall = shortfall, .type = TEXT(s->type),
-                               .error = TEXT(error), .advice = TEXT(advice),
-                               .whole_period = BOOL(s->whole_period),
-                               .needs_operator = BOOL(s->needs_operator)),
-                           NULL);
+    return reconcile_query(
+        r,
+        SQL(reconcile_open_review, .shortfall = shortfall, .type = TEXT(s->type),
+            .error = TEXT(error), .advice = TEXT(advice), .whole_period = BOOL(s->whole_period),
+            .only_period = BOOL(s->only_period), .needs_operator = BOOL(s->needs_operator)),
+        NULL);
 }
 
 enum status reconcile_shortfall(struct reconcile *r, const struct shortfall *s)

@@ -18,6 +18,7 @@ SELECT count(*) > 0 FROM webhook_reviews
 -- Opens that review with the type, the error and the advice, or extends its period if it is open.
 -- $whole_period: only a run over the whole period can clear it, even if the provider no longer lists all of it.
 -- $needs_operator: later runs hold back the period's events too (reconcile_route.c).
+-- $only_period: if an operator has resolved the review, its period is added to "resolved_periods".
 INSERT INTO webhook_reviews AS r (provider, endpoint, event_id, reason, detail)
 VALUES ($provider, $endpoint, $subject, 'reconcile_incomplete', jsonb_strip_nulls(jsonb_build_object(
         'from', to_timestamp(nullif($from, 0)), 'until', to_timestamp(nullif($until, 0)),
@@ -28,6 +29,11 @@ VALUES ($provider, $endpoint, $subject, 'reconcile_incomplete', jsonb_strip_null
        detail = excluded.detail || CASE WHEN r.resolved_at IS NOT NULL THEN '{}' ELSE jsonb_strip_nulls(jsonb_build_object(
                 'from', least((r.detail ->> 'from')::timestamptz, (excluded.detail ->> 'from')::timestamptz),
                 'until', greatest((r.detail ->> 'until')::timestamptz, (excluded.detail ->> 'until')::timestamptz))) END
+                || jsonb_strip_nulls(jsonb_build_object('resolved_periods',
+                   CASE WHEN $only_period AND r.resolved_at IS NOT NULL AND NOT r.detail ? 'cleared'
+                        THEN coalesce(r.detail -> 'resolved_periods', '[]')
+                             || jsonb_build_object('from', r.detail -> 'from', 'until', r.detail -> 'until')
+                        ELSE r.detail -> 'resolved_periods' END))
 
 -- name: reconcile_clear_reviews
 -- with: reconciled

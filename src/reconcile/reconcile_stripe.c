@@ -291,7 +291,20 @@ static int count_page(struct reconcile *r, const struct page *page, enum status 
     return missing;
 }
 
-/* First pass: reads to the list's end, and marks the pages on which events are missing. */
+static bool shows_bypass(const struct reconcile *r, const struct page *page)
+{
+    for (int i = 0; i < page->count; i++) {
+        const struct provider_event *event = &page->events[i];
+
+        if (event->state == EVENT_HELD && event->acknowledged &&
+            event->created >= r->route.last_arrival)
+            return true;
+    }
+    return false;
+}
+
+/* First pass: reads to the list's end, and marks the pages on which events are missing. With marks
+ * NULL, it counts nothing, and only sets r->route.bypassed. */
 static enum status find_missing(struct reconcile *r, const char *first, struct page *page,
                                 struct marks *marks)
 {
@@ -304,7 +317,10 @@ static enum status find_missing(struct reconcile *r, const char *first, struct p
     buf_text(&path, first);
     while (status == ST_OK && more && !stop_requested()) {
         status = buf_failed(&path) ? ST_NOMEM : get_page(r, first, path.data, page);
-        if (status == ST_OK && count_page(r, page, &status) > 0 && !mark_page(marks, path.data))
+        if (status == ST_OK && marks == NULL)
+            r->route.bypassed |= shows_bypass(r, page);
+        else if (status == ST_OK && count_page(r, page, &status) > 0 &&
+                 !mark_page(marks, path.data))
             status = ST_NOMEM;
         more = page->next.len > 0;
         if (status == ST_OK &&
@@ -337,12 +353,23 @@ static enum status deliver_missing(struct reconcile *r, const char *first, struc
     return status;
 }
 
+static bool may_be_bypassed(const struct reconcile *r)
+{
+    return !r->since_given &&
+           (r->endpoint->rule != RULE_NONE || subscriptions_have_route(r->webhooks));
+}
+
 static enum status recover_list(struct reconcile *r, const char *first)
 {
     struct page *page = calloc(1, sizeof(*page));
     struct marks marks = {0};
-    enum status status = page == NULL ? ST_NOMEM : find_missing(r, first, page, &marks);
+    enum status status = page == NULL ? ST_NOMEM : ST_OK;
 
+    /* During a bypass, Stripe retries a failed event at the route. The sign may be on any page. */
+    if (status == ST_OK && may_be_bypassed(r))
+        status = find_missing(r, first, page, NULL);
+    if (status == ST_OK)
+        status = find_missing(r, first, page, &marks);
     if (status == ST_OK && !r->dry_run)
         status = deliver_missing(r, first, page, &marks);
     if (page != NULL) {

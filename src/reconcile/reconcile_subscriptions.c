@@ -107,6 +107,7 @@ struct recipients subscriptions_recipients(const struct reconcile *r,
                                            const struct provider_event *event)
 {
     struct recipients to = {0};
+    bool enabled = false, others = false;
 
     for (int i = 0; r->webhooks != NULL && i < r->webhooks->count; i++) {
         const struct subscription *s = &r->webhooks->of[i];
@@ -116,15 +117,27 @@ struct recipients subscriptions_recipients(const struct reconcile *r,
         if (s->thin != reconcile_is_thin(event->type) || !in_scope(r, s))
             continue;
         to.endpoint |= is_endpoint;
+        enabled |= is_endpoint && !s->disabled;
         to.endpoint_changed |= is_endpoint && changed;
         if (!subscribes(s->types, event->type) || (s->disabled && !changed))
             continue;
         to.count++;
+        others |= !is_endpoint;
         to.route |= s->at_route;
         if (!is_endpoint && s->changed > to.others_changed)
             to.others_changed = s->changed;
     }
+    to.replaced = to.endpoint && !enabled && others;
     return to;
+}
+
+bool subscriptions_have_route(const struct subscriptions *subscriptions)
+{
+    for (int i = 0; i < subscriptions->count; i++) {
+        if (subscriptions->of[i].at_route)
+            return true;
+    }
+    return false;
 }
 
 bool subscriptions_known(const struct subscriptions *subscriptions)

@@ -631,6 +631,44 @@ class Direct(Case):
         for _ in range(2):
             self.check_run(sent=[], reviews=1)
 
+    @hook.long
+    def test_reopened_review_leaves_out_resolved_events(self):
+        self.webhooks(self.route, changed=time.time() - 9000)
+        for ago in 6000, 5000:
+            self.occurs("direct%d" % ago, 1, ago=ago)
+            self.check_run(sent=[], reviews=1)
+            self.accept()
+        self.webhooks(HOST + hook.PATH, changed=time.time() - 300)
+        self.had("a.b", 100)
+        self.occurs("reopens", 0)
+        for _ in range(2):
+            self.check_run(sent=[], reviews=1)
+        self.check_run(*self.advised(), sent=["reopens"], reviews=0)
+        self.check_run(sent=["reopens"], reviews=0)
+
+    @hook.long
+    def test_disabled_webhook_is_replaced(self):
+        self.webhooks(HOST + hook.PATH, status="disabled")
+        self.occurs("lost", 0)
+        self.check_run(sent=["lost"], reviews=0)
+        self.stripe.destinations.append(destination("/public-route", ["a.*"], HOST))
+        self.occurs("direct", 0)
+        self.occurs("retried_directly", 1)
+        self.check_run(sent=["lost"], reviews=1)
+
+    @hook.long
+    def test_failure_during_a_bypass(self):
+        """The only acknowledged event is on the list's second page."""
+        self.forward("rule = plain")
+        self.webhooks(self.route)
+        self.occurs("direct", 0, ago=6000)
+        for n in range(100):
+            self.occurs("failed%d" % n, 1)
+        self.assertIn("101 missing events were not fetched", self.check_run(sent=[], reviews=1))
+        self.had("a.b", 300)
+        self.occurs("lost", 1, ago=60)
+        self.check_run(sent=["lost"], reviews=1)
+
 
 class Thin(Case):
     def setUp(self):
