@@ -228,7 +228,7 @@ verify_responder_exists() {
     remember_responder "$file" ||
         remember_responder "$(find -H ./* -name '.*' -prune -o -type f \
             \( -name hookonce.fcgi -o -size "${size}c" -perm -100 \) -print 2>/dev/null | head -n 1)" ||
-        say "$file is missing, so deliveries fail. Upload it again. If you have removed it on purpose, delete $state/responder."
+        say "$file is missing, so hookonce receives nothing. Upload it again. If you have removed it on purpose, delete $state/responder."
 }
 
 # The document root may have any name, and lie up to three levels below the home directory.

@@ -31,15 +31,25 @@ static bool fits_second_sender(const char *reason)
            strcmp(reason, status_word(ST_SIG_MALFORMED)) == 0;
 }
 
-/* Returns the rule that an endpoint declares, even if its section has an error. An invalid value
- * counts as the front, whose advice sends nothing twice. */
+/* Returns a configured endpoint, even if its section has an error; NULL if there is none. */
+static const struct conf_endpoint *section_of(const struct health *h, const char *name)
+{
+    return h->conf != NULL ? conf_endpoint(h->conf, name) : NULL;
+}
+
 static enum conf_rule rule_of(const struct health *h, const char *name)
 {
-    const struct conf_endpoint *e = h->conf != NULL ? conf_endpoint(h->conf, name) : NULL;
+    const struct conf_endpoint *e = section_of(h, name);
 
-    if (e == NULL)
-        return RULE_NONE;
-    return e->wrong != NULL && e->rule == RULE_NONE && conf_given(e, "rule") ? RULE_FRONT : e->rule;
+    return e != NULL ? e->rule : RULE_NONE;
+}
+
+/* Returns whether an endpoint's error may be in a line that was meant to declare the front. */
+static bool may_hide_front(const struct health *h, const char *name)
+{
+    const struct conf_endpoint *e = section_of(h, name);
+
+    return e != NULL && e->wrong != NULL && e->rule == RULE_NONE && e->forwards.count > 0;
 }
 
 /* detail begins with the stored reason of the latest response. */
@@ -132,6 +142,8 @@ static void classify_failed(struct health *h, struct finding *f, const struct db
     if (strcmp(db_value(rows, row, FAILED_SQLSTATE), SQLSTATE_DISK_FULL) == 0)
         f->advice =
             "enlarge the database's disk or free space on it, then have the provider resend the events";
+    else if (may_hide_front(h, f->subject))
+        f->advice = "fix the error; this finding then says whether the events must be recovered";
     if (!conf_endpoint_removed(h->conf, f->subject))
         findings_add(&h->findings, f, "%s%s", lost ? "lost, as the provider never retries: " : "",
                      db_value(rows, row, RULE_DETAIL));

@@ -101,8 +101,11 @@ class Bypass(Case):
         self.assertBypass()
 
     def test_a_mistyped_rule(self):
-        self.declare(rule="frnt")
-        self.pay(status=500)
+        for line in "rule = frnt", "rul = front":
+            self.configure("%s\nforward = %s" % (line, self.route))
+            self.pay(status=500)
+            self.assertNotRegex(self.hookonce("causes", code=None).stdout, "resend|reconcile")
+        self.declare()
         self.assertBypass()
 
     def test_an_outage(self):
