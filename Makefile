@@ -82,7 +82,7 @@ MAKEFLAGS += --no-builtin-rules
 
 ##@ Build
 
-all: $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi $(B)/hookonce-front.php ## build the programs
+all: $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi ## build the programs
 
 # The front must work as a single file, so it gets a copy of the code with which hookonce.php starts a program.
 $(B)/hookonce-front.php: httpd-conf/packaging/front.in.php httpd-conf/hookonce.php | $(B)
@@ -191,7 +191,7 @@ dist: sdk ## build self-contained archives for x86-64 and arm64 Linux with glibc
 		$(TARBALL)/root.sh $$dir/inside $$arch; \
 		$(SUBMAKE) B=$$dir CC=$$dir/inside/cc OPT=-Os PQ_CFLAGS= JSON_CFLAGS= CPPFLAGS="-include $$dir/inside/bundled.h" \
 			SHIMS="glibc libpq openssl" LDFLAGS="-s -Wl,--no-eh-frame-hdr,--gc-sections $(WRAPPED:%=-Wl,--wrap=%)" \
-			LIBS="-ljson-c -lcurl -lpq -lpgcommon -lpgport -lssl -lcrypto -ldl -lpthread" all; \
+			LIBS="-ljson-c -lcurl -lpq -lpgcommon -lpgport -lssl -lcrypto -ldl -lpthread" all $$dir/hookonce-front.php; \
 		$(TARBALL)/pack.sh $$dir $(B)/sdk; done
 
 $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi: $(SHIMS:%=$(B)/shims/%.o)
@@ -246,7 +246,7 @@ RESTORE_OWNER = $(if $(filter $(CURDIR)/%,$(abspath $(B))),chown -fhR --from=0 -
 
 # Each file is replaced in one step: web servers start the programs meanwhile. Releases up to 1.4 had their guides directly in guides/.
 # Earlier releases' packages stay, because an application's build may name them.
-install: all sdk $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
+install: all sdk $(B)/hookonce.bash $(B)/hookonce-front.php ## install under $(DESTDIR)$(PREFIX)
 	@$(RESTORE_OWNER)
 	@rm -f $(DESTDIR)$(DOCDIR)/guides/*.md
 	@set -e; for place in $(PLACES); do \

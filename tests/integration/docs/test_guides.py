@@ -105,7 +105,7 @@ class Names(unittest.TestCase):
         """Its default is the provider's name."""
         commands = self.found(r"(?m)^ *sudo hookonce setup.*")
         self.assertIn("README.md", dict(commands))
-        second = {"keep-url.md": "stripe"}  # these guides add an endpoint to an installation
+        second = {"keep-url.md": "shop"}  # these guides add an endpoint to an installation
         self.assertEqual([(file, command) for file, command in commands if "--endpoint " + second.get(file, "billing") not in command], [])
 
     def test_the_stripe_endpoint_has_one_set_of_names(self):

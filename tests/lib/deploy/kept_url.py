@@ -3,7 +3,6 @@ import glob
 import json
 import os
 import re
-import shutil
 import subprocess
 
 import hook
@@ -55,7 +54,8 @@ class Shop:
             self.web.write("shop/" + script, SHOP)
         for path, text in ("shop/.htaccess", FRONT_CONTROLLER), ("fpm.conf", FPM), ("secret", hook.SECRET):
             self.web.write(path, text)
-        shutil.copy(hook.BUILD + "/hookonce-front.php", self.web.dir / "shop")
+        root = self.web.dir / "shop"
+        subprocess.run(["make", "-s", "-C", hook.ROOT, "B=%s" % root, root / "hookonce-front.php"], env=self.web.env, check=True)
         self.web.run("echo 127.0.0.1 shop.test >>/etc/hosts; mkdir /run/php; install -o www-data /dev/null /run/hookonce/runs\n"
                      "%s -y $PWD/fpm.conf >/dev/null 2>&1\n%s" % (glob.glob("/usr/sbin/php-fpm*")[0], self.preparation))
         self.set_rule("")
