@@ -45,7 +45,7 @@ enum status rule_check_post(const char *url, const struct conf_endpoint *endpoin
     return status;
 }
 
-/* Judging the response. */
+/* Classifying the response. */
 
 static PRINTF_LIKE(3, 4) void conclude(struct rule_result *result, enum rule_state state,
                                        const char *format, ...)
@@ -71,8 +71,8 @@ static bool has_token(const struct conf_endpoint *e, const char *url)
 }
 
 /* The responder has rejected the request with this error. front: the front has relayed it. */
-static void judge_responder(const struct conf_endpoint *e, const char *url, enum status error,
-                            bool front, struct rule_result *result)
+static void classify_responder(const struct conf_endpoint *e, const char *url, enum status error,
+                               bool front, struct rule_result *result)
 {
     const enum rule_state refusing = front ? RULE_DEGRADED : RULE_BLOCKS;
     const char *bypass = front ? "; " RULE_BYPASS : "";
@@ -105,12 +105,12 @@ static void judge_responder(const struct conf_endpoint *e, const char *url, enum
 }
 
 /* report: the header Hookonce-Front, which respond_to_check in the front writes. */
-static void judge_front(const struct conf_endpoint *e, const char *url, const char *report,
-                        struct rule_result *result)
+static void classify_front(const struct conf_endpoint *e, const char *url, const char *report,
+                           struct rule_result *result)
 {
     for (int error = ST_OK + 1; error < ST_COUNT; error++) {
         if (strcmp(report, status_word((enum status)error)) == 0) {
-            judge_responder(e, url, (enum status)error, true, result);
+            classify_responder(e, url, (enum status)error, true, result);
             return;
         }
     }
@@ -130,7 +130,7 @@ static void judge_front(const struct conf_endpoint *e, const char *url, const ch
 }
 
 /* The response is the web server's or the route's. Only its status suggests which. */
-static void judge_other(const struct conf_endpoint *e, int code, struct rule_result *result)
+static void classify_other(const struct conf_endpoint *e, int code, struct rule_result *result)
 {
     if (code < 300 || code == 400 || code == 422)
         conclude(result, RULE_DEGRADED,
@@ -156,11 +156,11 @@ static void test_rule(const struct conf_endpoint *e, const char *url, struct rul
         result->may_have_run_route = response.sent;
     } else if (response.front[0] != '\0') {
         response.front[strcspn(response.front, "\r\n")] = '\0';
-        judge_front(e, url, response.front + strspn(response.front, " \t"), result);
+        classify_front(e, url, response.front + strspn(response.front, " \t"), result);
     } else if (own_response_error(&response) != ST_OK) {
-        judge_responder(e, url, own_response_error(&response), false, result);
+        classify_responder(e, url, own_response_error(&response), false, result);
     } else {
-        judge_other(e, response.code, result);
+        classify_other(e, response.code, result);
         result->may_have_run_route = true;
     }
     buf_release(&response.body);
