@@ -17,7 +17,8 @@
 //   HOOKONCE_ENDPOINT  The URL of hookonce's endpoint. If it is only a path, or names hookonce.php, the front
 //                      starts hookonce itself.
 
-namespace Hookonce\Front; // the shop may have functions with the same names
+// The shop may have functions with the same names.
+namespace Hookonce\Front;
 
 const WAIT_SECONDS = 10; // longer than hookonce waits for its database
 const CONNECT_SECONDS = 2;
