@@ -79,6 +79,10 @@ hookonce_receipt_state(processed_at, outcome, available_at, attempts, last_error
 -- The endpoint's livemode or account setting excluded the event. The texts are codes (inbox/receipt_codes.h).
 (last_error IN ('not for this endpoint: livemode', 'not for this endpoint: account') IS TRUE)
 
+-- name: type_matches
+-- event_type matches pattern, which may end with *. This is the rule of hookonce_matches, which the monitoring role may not call.
+(event_type = pattern OR right(pattern, 1) = '*' AND starts_with(event_type, left(pattern, -1)))
+
 -- name: receipt_unreached
 -- The receipt e has got nowhere: no handler took it, its endpoint had no forward, and nobody has forwarded or skipped it
 -- since. A forward's filter that left it out would be recorded in "filters". Only an event with a payload counts.

@@ -52,9 +52,7 @@ SELECT sink, floor(extract(epoch FROM min(since)))::bigint, extract(epoch FROM m
   SELECT DISTINCT provider, event_type FROM recent
 ), bindings AS MATERIALIZED (
   SELECT provider, pattern, bool_and(removed) AS removed, max(removed_at) AS removed_at,
-         ARRAY(SELECT event_type FROM types AS t
-                WHERE t.provider = b.provider
-                  AND (event_type = pattern OR right(pattern, 1) = '*' AND starts_with(event_type, left(pattern, -1)))) AS matched
+         ARRAY(SELECT event_type FROM types AS t WHERE t.provider = b.provider AND :type_matches) AS matched
     FROM (SELECT provider, event_type, false, NULL FROM webhook_handlers
            UNION ALL
           SELECT provider, event_type, true, removed_at FROM hookonce_former_bindings) AS b (provider, pattern, removed, removed_at)

@@ -32,35 +32,45 @@ SELECT CASE WHEN upgraded_at > created_at THEN ceil(extract(epoch FROM upgraded_
 ), unreached AS MATERIALIZED (
   SELECT * FROM events WHERE is_unreached
 
--- 2. What has each of their endpoints done with its other events? An unprocessed event may yet be handled. Without any
---    binding, the user has not chosen the handlers: the built-in ones book a checkout's invoice, but nobody gets its order.
+-- 2. Which bindings are new? One that matches such an event was added after the event had arrived.
+), bindings AS MATERIALIZED (
+  SELECT provider, pattern, EXISTS (SELECT FROM unreached AS u WHERE u.provider = b.provider AND :type_matches) AS is_new
+    FROM (SELECT provider, event_type FROM webhook_handlers) AS b (provider, pattern)
+
+-- 3. What has each of the endpoints done with its other events? An unprocessed event may yet be handled. Only a binding
+--    shows that the user has chosen the handlers: the built-in ones book a checkout's invoice, but nobody gets its order.
+), handled AS (
+  SELECT *, CASE WHEN outcome IS DISTINCT FROM 'ignored' AND NOT test THEN coalesce(processed_at, now()) END AS handled_at,
+         EXISTS (SELECT FROM bindings AS b WHERE b.provider = e.provider AND NOT is_new AND :type_matches) AS was_bound
+    FROM events AS e WHERE section IN (SELECT section FROM unreached)
 ), activity AS (
-  SELECT section, provider IN (SELECT provider FROM webhook_handlers) AS has_bindings,
-         min(coalesce(processed_at, now())) FILTER (WHERE outcome IS DISTINCT FROM 'ignored' AND NOT test) AS first_handled,
+  SELECT section, provider IN (SELECT provider FROM bindings) AS has_bindings,
+         min(handled_at) AS first_handled, min(handled_at) FILTER (WHERE was_bound) AS first_handled_by_binding,
          bool_or(outcome = 'processed' AND test) IS TRUE AS handles_tests,
          bool_or(is_unreached AND (provider, event_type) = ('stripe', 'checkout.session.completed')) AS misses_orders,
          min(received_at) FILTER (WHERE is_unreached) AS first_unreached, min(since) FILTER (WHERE is_unreached) AS since
-    FROM events WHERE section IN (SELECT section FROM unreached) GROUP BY section, provider
+    FROM handled GROUP BY section, provider
 ), endpoints AS MATERIALIZED (
-  SELECT *, CASE WHEN has_bindings OR NOT misses_orders THEN first_handled END AS handles_since FROM activity
+  SELECT *, CASE WHEN has_bindings OR NOT misses_orders THEN first_handled END AS handles_since,
+         CASE WHEN misses_orders THEN first_handled_by_binding ELSE first_handled END AS ignores_on_purpose_since
+    FROM activity
 
--- 3. Which of them would a forward take now? The recorded period of a backfill covers those that it has left out.
+-- 4. Which of them would a forward take now? The recorded period of a backfill covers those that it has left out.
 ), left_out AS MATERIALIZED (
   SELECT sink, rules, u.*
     FROM jsonb_to_recordset($argument -> 'forwards') AS s (sink text, section text, filter jsonb, rules jsonb)
          JOIN unreached AS u USING (section)
          LEFT JOIN hookonce_sinks ON name = sink AND backfilled_filter = s.filter
    WHERE (received_at <@ backfilled) IS NOT TRUE
-     AND EXISTS (SELECT FROM jsonb_array_elements_text(lower(coalesce(rules #>> '{0,types}', '["*"]'))::jsonb) AS pattern
-                  WHERE lower(event_type) = pattern OR right(pattern, 1) = '*' AND starts_with(lower(event_type), left(pattern, -1)))
+     AND EXISTS (SELECT FROM jsonb_array_elements_text(lower(coalesce(rules #>> '{0,types}', '["*"]'))::jsonb) AS pattern,
+                             lower(u.event_type) AS event_type
+                  WHERE :type_matches)
 
--- 4. Each kind of finding gets its events. Those of a type that is bound now count only if the endpoint had handled
+-- 5. Each kind of finding gets its events. Those of a type that is bound now count only if the endpoint had handled
 --    nothing before them: otherwise the type was ignored on purpose.
 ), bound AS (
   SELECT * FROM unreached AS u
-   WHERE EXISTS (SELECT FROM (SELECT provider, event_type FROM webhook_handlers) AS b (provider, pattern)
-                  WHERE b.provider = u.provider
-                    AND (event_type = pattern OR right(pattern, 1) = '*' AND starts_with(event_type, left(pattern, -1))))
+   WHERE EXISTS (SELECT FROM bindings AS b WHERE b.provider = u.provider AND :type_matches)
 ), kinds (kind, subject, section, event_type, received_at) AS (
   SELECT 'forward', sink, section, event_type, received_at FROM left_out WHERE :meets_conditions
    UNION ALL
@@ -82,7 +92,7 @@ SELECT subject, floor(extract(epoch FROM first))::bigint, extract(epoch FROM lat
                              WHERE (f.provider, f.endpoint, f.event_id) = (e.provider, e.endpoint, e.event_id) LIMIT 1))
   FROM totals JOIN endpoints USING (section)
  WHERE CASE kind
-         WHEN 'binding' THEN (handles_since < latest) IS NOT TRUE
+         WHEN 'binding' THEN (ignores_on_purpose_since < latest) IS NOT TRUE
          -- A binding may be waiting for a rare type. A test event that it has handled shows that it works.
          WHEN 'nothing' THEN handles_since IS NULL AND (NOT has_bindings OR count >= 3 AND NOT handles_tests)
          ELSE true

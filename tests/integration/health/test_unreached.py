@@ -103,6 +103,25 @@ class Unreached(health_case.Case):
         self.add_forward()
         self.assertEqual(self.summary(), [("forward_missing", "warning", 3)])
 
+    def test_the_ledger_does_not_hide_the_offer_of_a_first_binding(self):
+        self.pay()
+        self.checkouts()
+        for pattern in "checkout.session.completed", "*":
+            with self.subTest(pattern):
+                self.db.sql("DELETE FROM webhook_handlers")
+                self.handler("NULL", pattern)
+                self.assertEqual([(code, count) for code, _, count in self.summary()], [("handler_unmatched", 3)])
+                self.assertEqual(self.summary(self.monitor_findings()), self.summary())
+        self.run_advice("command")
+        self.assertEqual((self.db.one("SELECT count(*) FROM webhook_inbox WHERE outcome = 'processed'"), self.findings()), ("4", []))
+
+    def test_a_further_binding_is_not_offered_what_was_ignored_on_purpose(self):
+        self.handler("NULL", "invoice.paid")
+        self.pay()
+        self.checkouts()
+        self.handler("NULL", "checkout.session.completed")
+        self.assertEqual(self.findings(), [])
+
     def test_storing_on_purpose(self):
         self.checkouts()
         self.wait()
