@@ -6,6 +6,7 @@ import fcntl
 import glob
 import os
 import pathlib
+import runpy
 import shutil
 import socket
 import subprocess
@@ -24,6 +25,7 @@ PROGRAMS = ("/hookonce", "/hookonce.fcgi", "/hookonce-page.cgi")
 TEST_PROGRAMS = ("/tests", "/nomem", "-faults/hookonce.fcgi")
 HANG_SECONDS = int(os.environ.get("HANG_SECONDS", 1800))  # 0: no limit
 QUICK = tuple(line + "::" for line in (TESTS / "quick.txt").read_text().splitlines() if line.startswith("tests/"))
+GUARDS = {"tests/integration/" + test for test in runpy.run_path(str(TESTS / "tools/mutants.py"))["GUARDS"]}
 
 # As in lib/hook.py, which cannot be imported before pytest_configure.
 sys.path[:0] = glob.glob("%s/lib/[a-z]*/" % TESTS)
@@ -126,7 +128,7 @@ def reject_skip():
     """In CI, a skip is a failure unless lib/skips.py allows its reason."""
     report = (yield).get_result()
     if report.skipped and isinstance(report.longrepr, tuple):  # an expected failure has a traceback instead
-        if message := skips.error(report.longrepr[2].removeprefix("Skipped: ")):
+        if message := skips.error(report.longrepr[2].removeprefix("Skipped: "), report.nodeid in GUARDS):
             report.outcome, report.longrepr = "failed", message
 
 
@@ -150,6 +152,8 @@ def pytest_itemcollected(item):
     """A test is long unless quick.txt lists it, so that new suites do not make "make test" slower."""
     if not (item.nodeid + "::").startswith(QUICK):
         item.add_marker("long")
+    if item.nodeid in GUARDS:
+        item.add_marker("guard")
 
 
 @pytest.hookimpl(trylast=True)  # after -m and -k have selected the tests

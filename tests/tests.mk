@@ -11,14 +11,14 @@ SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-djan
 	ruby-activejob ruby-delayed-job-active-record ruby-sinatra bundler \
 	python3-mysqldb ruby-railties ruby-activerecord ruby-mysql2 ruby-pg ruby-sqlite3 puma prometheus-alertmanager docker-registry
 STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
-LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer rubocop
+LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer rubocop python3-pytest python3-pytest-xdist python3-psycopg
 
 # For the scripts that import psycopg. Another python3 on the PATH, such as pyenv's, does not see the system's packages.
 PYTHON = $(or $(wildcard /usr/bin/python3),python3)
 # Installs and runs programs from conda-forge.
 CONDA = python3 -B tests/lib/conda.py
 
-.PHONY: test test-long test-slow test-all test-boot test-programs test-deps long-deps slow-deps unit faults soak fuzz coverage asan \
+.PHONY: test test-long test-guards test-slow test-all test-boot test-programs test-deps long-deps slow-deps unit faults soak fuzz coverage asan \
 	matrix debian mutants bench
 
 ##@ Test
@@ -27,12 +27,20 @@ CONDA = python3 -B tests/lib/conda.py
 # tests get fewer, because many of them run a build or several servers.
 PYTEST = pytest-3 -n $(or $(JOBS),6)
 
+# The tests of every change, as pytest's marks. A guard is the first test that a mutant names.
+QUICK_MARKS = not slow and not long
+LONG_MARKS = long and not slow
+GUARD_MARKS = slow and guard
+
 test test-long: JOBS ?= 8
 test: test-programs ## install dependencies and run the quick tests, which tests/quick.txt lists
-	@B=$(B) $(PYTEST) -m 'not slow and not long' $(or $(SUITES),$(shell grep ^tests/ tests/quick.txt))
+	@B=$(B) $(PYTEST) -m '$(QUICK_MARKS)' $(or $(SUITES),$(shell grep ^tests/ tests/quick.txt))
 
-test-long: test-programs long-deps ## run the other tests that every change must pass
-	@B=$(B) $(PYTEST) -m 'long and not slow' $(SUITES)
+test-long: test-programs long-deps ## run the other tests that are not slow
+	@B=$(B) $(PYTEST) -m '$(LONG_MARKS)' $(SUITES)
+
+test-guards: test-programs slow-deps ## run the slow tests that the mutants need
+	@B=$(B) $(PYTEST) -m '$(GUARD_MARKS)' $(SUITES)
 
 test-slow: test-programs slow-deps ## run the slow tests: fault injection, web servers, browser, soak
 	@+$(SUBMAKE) replays
@@ -204,7 +212,7 @@ $(B)/connect: tests/bench/connect.c
 
 CHECKS = check-roles check-format check-headers check-layers check-man check-sql check-tidy check-paths check-scripts \
 	check-mutants check-types check-php check-ruby check-javascript check-words check-workflows
-.PHONY: lint lint-deps $(CHECKS)
+.PHONY: lint lint-deps analyze $(CHECKS)
 
 lint: lint-deps ## run the style checks and static analysis
 	@+$(SUBMAKE) $(CHECKS)
@@ -223,8 +231,8 @@ check-scripts:
 		httpd-conf/packaging/*.sh httpd-conf/packaging/*/*.sh src/sdk/*.sh src/sdk/*/*.sh
 	flake8
 
-check-mutants:
-	@B=$(B) PYTHONDONTWRITEBYTECODE=1 python3 tests/tools/mutants.py --check
+check-mutants: lint-deps
+	@B=$(B) PYTHONDONTWRITEBYTECODE=1 python3 tests/tools/mutants.py --check '($(QUICK_MARKS)) or ($(LONG_MARKS)) or ($(GUARD_MARKS))'
 
 # Django has no type stubs. The Python package is checked in the environment of tests/lib/conda.py, which has SQLAlchemy 2.
 MYPY = mypy --strict --ignore-missing-imports --allow-subclassing-any
@@ -271,15 +279,22 @@ check-layers: $(B)/hookonce.a
 	@tests/tools/layers.sh $< $(PARTS)
 
 # clang-tidy also reports the warnings that make CC=clang would. Its analyzer is a sixth faster with huge pages.
+tidy = ls -S $(SOURCES) | GLIBC_TUNABLES=glibc.malloc.hugetlb=1 xargs -P $$(nproc) -n 4 sh -c 'clang-tidy --quiet --warnings-as-errors="*" $(1) "$$@" -- \
+	$(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) $(CLANG_WARN) 2>/dev/null' clang-tidy
+
 check-tidy: $(B)/migrations.c
 	cppcheck -q --std=c11 --error-exitcode=1 --inline-suppr --enable=warning,performance,portability \
 		-Iinclude $(ALL_CPPFLAGS) -isrc/common/minimum_versions.c src $(TARBALL)
-	@ls -S $(SOURCES) | GLIBC_TUNABLES=glibc.malloc.hugetlb=1 xargs -P $$(nproc) -n 4 sh -c 'clang-tidy --quiet --warnings-as-errors="*" "$$@" -- \
-		$(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) $(CLANG_WARN) 2>/dev/null' clang-tidy
+	@$(call tidy,--checks="-clang-analyzer-*")
 
 # GCC's static analyzer: leaks and use after free.
 check-paths:
 	@+$(SUBMAKE) B=build-paths CC=gcc OPT='-O1 -fanalyzer' all
+
+# Clang's analyzer looks for much the same faults as GCC's, and takes as long as all of make lint.
+analyze: lint-deps ## run Clang's static analyzer
+	@+$(SUBMAKE) $(SQL_HEADERS)
+	@$(call tidy)
 
 ##@ Regenerate files that are kept in git
 

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [quick, long, chosen, lint]
+        step: [quick, long, guards, lint]
     uses: ./.github/workflows/step.yml
     with:
       step: ${{ matrix.step }}

@@ -17,7 +17,7 @@ TESTS = pathlib.Path(__file__).resolve().parents[1]
 class Allowed(typing.NamedTuple):
     pattern: str  # matches a part of the skip's reason
     why: str
-    when: typing.Callable[[], bool] = lambda: True
+    when: typing.Callable[[], bool] | None = None  # None: always
 
 
 def fails(*command: str) -> bool:
@@ -46,9 +46,11 @@ ALLOWED = (
 )
 
 
-def error(reason: str) -> str | None:
-    """Returns the message with which a skip for this reason must fail, or None if it is allowed."""
-    if not os.environ.get("CI") or any(re.search(row.pattern, reason) and row.when() for row in ALLOWED):
+def error(reason: str, is_guard: bool = False) -> str | None:
+    """Returns the message with which a skip for this reason must fail, or None if it is allowed.
+    The guard of a mutant may not use a reason that holds on every machine: it would never run."""
+    rows = [row for row in ALLOWED if re.search(row.pattern, reason)]
+    if not os.environ.get("CI") or any(row.when() if row.when else not is_guard for row in rows):
         return None
     return "skipped in CI, for a reason that tests/lib/skips.py does not allow here: " + reason
 

@@ -45,7 +45,8 @@ MUTANTS = {
     ),
     4: (
         ("a late snapshot from Apple undoes a refund", [("db/examples/app_store_subscriptions.sql", "WHERE (p.signed_at, p.changed_by) <=", "WHERE true OR (p.signed_at, p.changed_by) <=")],
-         ["worker/test_app_store_example.py::AppStoreExample::test_apple_in_any_order"]),
+         ["worker/test_app_store_example.py::AppStoreExample::test_a_late_snapshot_does_not_undo_a_refund",
+          "worker/test_app_store_example.py::AppStoreExample::test_apple_in_any_order"]),
         ("a subscription's refund that precedes its invoice is not announced",
          [("db/examples/stripe_order_refunds.sql", "AFTER INSERT OR UPDATE ON payment_invoices", "AFTER DELETE ON payment_invoices")],
          ["worker/test_example_handlers.py::OrderReturns::test_subscription_in_every_order"]),

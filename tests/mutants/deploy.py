@@ -10,7 +10,8 @@ MUTANTS = {
          ["cluster/test_stack.py::RunCluster::test_frozen_leader_wakes_while_the_others_are_down"]),
         ("serve stops its responders before its web server",
          [("src/command/serve/serve.c", ".stage = STOP_FASTCGI", ".stage = STOP_FIRST")],
-         ["deploy/test_container.py::Container::test_stop_finishes_a_request_that_is_still_arriving"]),
+         ["cli/test_serve.py::Serve::test_stop_finishes_a_request_that_is_still_arriving",
+          "deploy/test_container.py::Container::test_stop_finishes_a_request_that_is_still_arriving"]),
     ),
     9: (
         ("Patroni 3.0 passes the cluster check", [("httpd-conf/cluster/safety.py", "OLDEST_PATRONI = (3, 1)", "OLDEST_PATRONI = (3, 0)")],

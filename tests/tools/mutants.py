@@ -4,9 +4,11 @@ beside it must then fail. If one of them still passes, the mutant survives and t
 
     mutants.py BUILD [WORD...]  starts from the objects in BUILD. A number selects a group; any other word
                                 selects the mutants that have it in their group, description, files or tests
-    mutants.py --check          only whether each mutant still applies, compiles and names existing tests
+    mutants.py --check MARKS    only whether each mutant still applies, compiles and names existing tests, and whether
+                                its guard is among the tests that pytest's -m MARKS selects
 
-A test is a pytest node id below tests/integration, or Criterion's SUITE/NAME.
+A test is a pytest node id below tests/integration, or Criterion's SUITE/NAME. A mutant's first test is its guard,
+which .ci/run runs for every change, even if it is slow.
 JOBS is the number of mutants judged in parallel. Each job has its own copy of the sources.
 """
 import concurrent.futures
@@ -52,6 +54,7 @@ def load():
 
 
 MUTANTS = load()
+GUARDS = {tests[0] for mutants in MUTANTS.values() for _, _, tests in mutants}
 
 
 class Broken(Exception):
@@ -77,8 +80,8 @@ def write(files, folder=None):
             f.write(text)
 
 
-def known_tests():
-    listed = subprocess.run(["pytest-3", "--collect-only", "-q"], cwd=ROOT, capture_output=True, text=True)
+def known_tests(marks=""):
+    listed = subprocess.run(["pytest-3", "--collect-only", "-q", "-m", marks], cwd=ROOT, capture_output=True, text=True)
     if listed.returncode != 0:
         sys.exit(listed.stdout + listed.stderr)
     names = set(re.findall(r"^tests/integration/(.*)$", listed.stdout, re.M))
@@ -122,10 +125,13 @@ def replaced_by(name, old):
     return next((path for path in texts if function and path > name and re.search(r"(REPLACE FUNCTION |DROP FUNCTION [^;]*\b)%s\(" % function, texts[path])), None)
 
 
-def check():
+def check(marks):
     unknown = {test for _, _, _, tests in select(()) for test in tests} - known_tests()
     if unknown:
         sys.exit("tests/tools/mutants.py: no such test: " + ", ".join(sorted(unknown)))
+    omitted = GUARDS - known_tests(marks)
+    if omitted:
+        sys.exit("tests/tools/mutants.py: these guards do not run for every change: " + ", ".join(sorted(omitted)))
     flags = subprocess.check_output(["pkg-config", "--cflags", "libpq", "json-c"], text=True).split()
     for _, what, edits, _ in select(()):
         for later in filter(None, (replaced_by(name, old) for name, old, _ in edits)):
@@ -234,7 +240,7 @@ def judge_all(mutants, trees):
 
 def main(binaries, *words):
     if binaries == "--check":
-        return check()
+        return check(*words)
     for word in words:
         if not any(select([word])):
             sys.exit("tests/tools/mutants.py: no mutant matches " + word)

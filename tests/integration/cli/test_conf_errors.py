@@ -130,7 +130,7 @@ class Errors(Case):
             return "receive purge", "critical"
         return NOTHING_WORKS if (place or key.place) == TOP else "purge", "critical"
 
-    @hook.long
+    @hook.slow
     def test_every_key_with_an_invalid_value(self):
         for key in self.keys():
             with self.subTest(place=key.place, key=key.name):
@@ -140,14 +140,14 @@ class Errors(Case):
                     inherited = key.invalid().replace("secret", "forward_secret").replace("X Token", "X Token: 1")
                     self.assertEqual(self.observe(ENDPOINT, inherited), expected)
 
-    @hook.long
+    @hook.slow
     def test_every_key_repeated(self):
         for key in (key for key in self.keys() if not key.repeats):
             with self.subTest(place=key.place, key=key.name):
                 lines = self.repeated(key, lambda lines: self.site(key.place, lines))
                 self.assertEqual(self.observe(key.place, lines), self.expected(key))
 
-    @hook.long
+    @hook.slow
     def test_every_key_in_a_wrong_section(self):
         """Of a name with several rows, the one that leaves least working counts."""
         keys = self.keys()

@@ -128,6 +128,9 @@ class AppStoreExample(app_stores.Case):
                 self.assertEqual(words, ["duplicate"] + ["processed"] * len(events), name)
             self.assertEqual(self.states("subscription_id LIKE '%d-%%'" % n), [state] * len(orders), name)
 
+    def test_a_late_snapshot_does_not_undo_a_refund(self):
+        self.play_orders({"refund": ([CURRENT, REFUNDED], "revoked f -3 f monthly")}, 2)
+
     @hook.slow
     def test_apple_in_any_order(self):
         self.play_orders(APPLE, ORDERS // 2)

@@ -208,6 +208,7 @@ Test(conf, as_the_provider_takes_answers)
         {"shopify", "", MODE_AUTO, 1 << 20, 4000, 3000, true, NULL},
         {"shopify", "wants_401 = off\n", MODE_AUTO, 1 << 20, 4000, 3000, false, NULL},
         {"paddle", "", MODE_SYNC, 1 << 20, 4000, 3000, false, NULL},
+        {"stripe", "retry_window = 23h\n", MODE_AUTO, 1 << 20, 5000, 4000, false, NULL},
         {"slack", "", MODE_AUTO, 1 << 20, 2400, 1400, false, ""},
         {"slack", "deadline = 4s\nmode = sync\n", MODE_SYNC, 1 << 20, 2400, 1400, false, ""},
         {"slack", "deadline = 1s\nreply = outcome\n", MODE_AUTO, 1 << 20, 2400, 1000, false, NULL},
