@@ -25,7 +25,7 @@ MUTANTS = {
     ),
     6: (
         ("a lost connection is not tried again", [("src/common/status.c", "was lost\", 503, EXIT_DB, true", "was lost\", 503, EXIT_DB, false")],
-         ["database/test_connections.py::Availability::test_restart_between_requests",
+         ["receive/test_crash.py::Crashes::test_cut_off_in_mid_delivery",
           "receive/test_crash.py::Crashes::test_cut_off_at_every_message"]),
     ),
     7: (

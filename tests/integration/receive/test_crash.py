@@ -83,28 +83,34 @@ class Crashes(hook.Case):
                 self.forget()
         self.assertGreater(committed, 0, "the answer to COMMIT was lost at least once")
 
+    def cut_off(self, side, at):
+        """The connection is cut once, at message `at` of one side. The process runs the transaction again by itself."""
+        cut = []
+
+        def see(kind, number):
+            if number < at or cut:
+                return True
+            cut.append(1)
+            p.cut()
+            return False
+
+        p = proxy.Proxy(self.db.url, see if side == 0 else None, see if side == 1 else None)
+        a = hook.cgi({**self.env, "DATABASE_URL": p.url}, hook.signed(EVENT), EVENT)
+        self.assertIn((a.status, a.word), ((200, "processed"), (200, "duplicate")), (side, at, a))
+        p.close()
+        self.assertOnce("duplicate")
+        self.forget()
+
+    @hook.long
+    def test_cut_off_in_mid_delivery(self):
+        client, _ = self.messages()
+        self.cut_off(0, client // 2)
+
     @hook.slow
     def test_cut_off_at_every_message(self):
-        """The connection is cut at each message, the process lives: it runs the transaction
-        again by itself, or answers 503; the repeat makes it good."""
-        client, server = self.messages()
-        for side, count in ((0, client), (1, server)):
-            for at in range(0, count):
-                cut = []
-
-                def see(kind, number):
-                    if number < at or cut:
-                        return True
-                    cut.append(1)
-                    p.cut()
-                    return False
-
-                p = proxy.Proxy(self.db.url, see if side == 0 else None, see if side == 1 else None)
-                a = hook.cgi({**self.env, "DATABASE_URL": p.url}, hook.signed(EVENT), EVENT)
-                self.assertIn((a.status, a.word), ((200, "processed"), (200, "duplicate")), (side, at, a))
-                p.close()
-                self.assertOnce("duplicate")
-                self.forget()
+        for side, count in enumerate(self.messages()):
+            for at in range(count):
+                self.cut_off(side, at)
 
     @hook.long
     def test_answer_to_commit_is_lost(self):
