@@ -153,10 +153,10 @@ class Backlog(hook.Case):
 
     @hook.slow
     def test_nothing_looks_up_every_forward(self):
-        """The check samples 5000 events, so both backlogs are larger than that."""
+        """The check samples the newest 5000 events and the first 1000, so both backlogs are larger than that."""
         commands = "status", "/", "list --state running", "list --cause none", "outbox --state sending", "outbox --sink app --state sending"
         lookups = []
-        for size in 5500, 11000:
+        for size in 6500, 12000:
             self.site.grow(size)
             lookups.append([self.cost(what, LOOKUPS) for what in commands])
         self.assertEqual([(what, few, many) for what, few, many in zip(commands, *lookups) if many > few + 100], [])
