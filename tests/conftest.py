@@ -228,6 +228,7 @@ def cluster(base_cluster, pytestconfig):
         pytestconfig.new_cluster_state = cluster_state()
         assert pytestconfig.new_cluster_state is not None, "the new cluster's state cannot be read"
     os.truncate(hook.SERVER + "/server.log", 0)
+    hook.with_tables.cache_clear()  # renews the template
     yield hook.CONNINFO
     if cluster_state() != pytestconfig.new_cluster_state:
         pytestconfig.new_cluster_state = None

@@ -198,7 +198,9 @@ def with_tables(server):
     session = server_session(server)
     if not session.run("SELECT FROM pg_database WHERE datname = '%s'" % TEMPLATE):
         create_template(server)
-    postgres.Connection(url_of(TEMPLATE, server))  # writes the catalogue cache file, which the copies inherit
+    # Connecting writes the catalogue cache file, which the copies inherit. They must also be new inboxes, however long
+    # the run has taken: an hour after its migration, an inbox without a worker is reported.
+    postgres.Connection(url_of(TEMPLATE, server)).run("UPDATE hookonce_versions SET applied_at = now() WHERE applied_at < now() - interval '10 min'")
     # file_copy is the faster strategy here; before PostgreSQL 15 it is the only one
     strategy = "STRATEGY file_copy" if int(session.run("SHOW server_version_num")[0][0]) >= 150000 else ""
     return "TEMPLATE %s %s" % (TEMPLATE, strategy)
