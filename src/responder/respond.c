@@ -335,6 +335,13 @@ static enum status store_alone(struct responder *responder, struct request *r)
     return store_or_spool(site, r);
 }
 
+static void end_pending(struct responder *responder, struct request *r)
+{
+    batch_note_result(&responder->site->store, r);
+    end_request(responder, r);
+    responder->pending--;
+}
+
 /* Step 3. The transport first calls this without may_block for the whole batch, so that committed
  * requests get their responses without waiting for those that must be stored alone. */
 bool responder_finish(void *self, void *taken, bool may_block)
@@ -347,9 +354,7 @@ bool responder_finish(void *self, void *taken, bool may_block)
             return false;
         r->reply->status = store_alone(responder, r);
     }
-    batch_note_result(&responder->site->store, r);
-    end_request(responder, r);
-    responder->pending--;
+    end_pending(responder, r);
     return true;
 }
 
@@ -430,6 +435,18 @@ static bool assistant_connect(void *self, const struct http_request *request)
     return db_ready(site->db) != ST_DB_DOWN;
 }
 
+/* A distant or busy server may refuse only after ASSISTANT_CONNECT_MS. */
+static bool assistant_finish(void *self, void *taken)
+{
+    struct request *r = taken;
+
+    r->reply->status = store_alone(self, r);
+    if (r->reply->status == ST_DB_DOWN)
+        return false;
+    end_pending(self, r);
+    return true;
+}
+
 static void assistant_end(void *self)
 {
     responder_end(self);
@@ -446,5 +463,10 @@ static void assistant_drop(void *self, void *taken)
 }
 
 const struct http_assistants responder_assistants = {
-    assistant_limit, assistant_begin, assistant_connect, assistant_end, assistant_drop,
+    .limit = assistant_limit,
+    .begin = assistant_begin,
+    .connect = assistant_connect,
+    .finish = assistant_finish,
+    .end = assistant_end,
+    .drop = assistant_drop,
 };

@@ -7,6 +7,7 @@ import random
 import select
 import signal
 import tempfile
+import time
 
 import hook
 import servers
@@ -58,6 +59,7 @@ def history(rng, rounds):
 
 class Batches(hook.Case):
     keys = ""
+    login_seconds = 0
 
     def setUp(self):
         super().setUp()
@@ -68,7 +70,9 @@ class Batches(hook.Case):
         self.r = self.start()
 
     def see(self, kind, counted):
-        """Counts Sync, and cuts the connection at the client's Execute or the server's CommandComplete."""
+        """Delays a login, counts Sync, and cuts the connection at the client's Execute or the server's CommandComplete."""
+        if kind == b"":
+            time.sleep(self.login_seconds)
         self.round_trips += (kind, counted) == (b"S", b"E")
         if kind == counted and kind in self.cut_after:
             self.cut_after[kind] -= 1
@@ -267,8 +271,8 @@ class Batches(hook.Case):
     @hook.slow
     def test_no_connection_for_a_request_outside_the_batch(self):
         """A large request cannot join a batch. It waits for the process, instead of failing in an assistant."""
-        self.allow_one_connection()
         self.until_one_round_trip(lambda: [self.new("noted.own") for _ in range(4)], ["processed"] * 4)
+        self.proxy.refuse()
         self.assertEqual(self.send([request(noted("slow", sleeps=1.2)), request(noted("large", text="x" * 70000))]), ["processed"] * 2)
 
     @hook.slow
@@ -277,6 +281,15 @@ class Batches(hook.Case):
         self.allow_one_connection()
         self.until_one_round_trip(lambda: [self.new("noted.own") for _ in range(8)], ["processed"] * 8)
         self.assertEqual(self.send([request(noted("slow%d" % n, sleeps=1.1)) for n in range(7)]), ["processed"] * 7)
+
+    @hook.slow
+    def test_assistants_are_refused_late(self):
+        """As by a distant or busy server. Until the refusal, an assistant cannot tell that server from one that hangs."""
+        self.allow_one_connection()
+        self.until_one_round_trip(lambda: [self.new("noted.own") for _ in range(8)], ["processed"] * 8)
+        self.login_seconds = 0.6
+        self.assertEqual(self.send([request(noted("slow%d" % n, sleeps=0.7)) for n in range(4)]), ["processed"] * 4)
+        assert_noted_once(self)
 
     @hook.slow
     def test_a_killed_assistant_loses_nothing(self):
