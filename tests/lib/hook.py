@@ -453,6 +453,18 @@ def deliver(port, body, secret=SECRET, path=PATH, **more):
                                                 "Stripe-Signature": sign(body, secret)}, **more)
 
 
+def deliver_during_stop(port, body, stop, path=PATH):
+    """Sends the headers, calls stop, and sends the body only when the server has closed its port."""
+    with socket.create_connection(("127.0.0.1", port), PATIENCE) as s:
+        s.sendall(("POST %s HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: %d\r\nStripe-Signature: %s\r\n\r\n"
+                   % (path, len(body), sign(body))).encode())
+        assert b"100 Continue" in s.recv(4096)
+        stop()
+        wait_for(lambda: not listens(port), what="the port to close")
+        s.sendall(body)
+        return Answer(s.makefile("rb").read())
+
+
 @functools.lru_cache(None)
 def rsa_key(name):
     """A private key as PEM, a different one for each name. Generating one takes half a second, so a test run shares them."""

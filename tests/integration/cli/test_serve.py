@@ -47,15 +47,7 @@ class Serve(ServeCase):
     @hook.long
     def test_stop_finishes_a_request_that_is_still_arriving(self):
         self.start(*STRIPE, "--database", self.db.url, "--secret", hook.SECRET)
-        body = hook.paid("evt_1")
-        with socket.create_connection(("127.0.0.1", self.port), hook.PATIENCE) as s:
-            s.sendall(("POST %s HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: %d\r\nStripe-Signature: %s\r\n\r\n"
-                       % (PATH, len(body), hook.sign(body))).encode())
-            self.assertIn(b"100 Continue", s.recv(4096))
-            self.serve.process.terminate()
-            hook.wait_for(lambda: not hook.listens(self.port), what="the port to close")
-            s.sendall(body)
-            self.assertAnswer(hook.Answer(s.makefile("rb").read()), 200, "processed")
+        self.assertAnswer(hook.deliver_during_stop(self.port, hook.paid("evt_1"), self.serve.process.terminate, PATH), 200, "processed")
         self.assertEqual((self.serve.process.wait(hook.PATIENCE), self.db.count("ledger_entries")), (0, 1))
 
     @hook.slow

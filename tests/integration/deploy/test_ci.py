@@ -4,8 +4,10 @@ import pathlib
 import re
 import subprocess
 import unittest
+import unittest.mock
 
 import hook
+import skips
 
 ROOT = pathlib.Path(hook.ROOT)
 
@@ -34,3 +36,8 @@ class NotRunning(unittest.TestCase):
                          {"listed_skip": "SKIPPED", "skip_that_is_listed_for_other_machines": "FAILED", "skip": "FAILED",
                           "thread": "FAILED", "route": "FAILED", "skipped_class": "ERROR"}, run.stdout + run.stderr)
         self.assertIn("tests/lib/skips.py does not allow here: there is no chromium", run.stdout)
+
+    def test_a_guard_may_not_use_a_skip_that_holds_on_every_machine(self) -> None:
+        with unittest.mock.patch.dict(os.environ, CI="true"):
+            self.assertIsNone(skips.error("run make test-boot"))
+            self.assertIn("does not allow", skips.error("run make test-boot", is_guard=True))

@@ -7,7 +7,6 @@ import pathlib
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 import unittest
@@ -200,15 +199,7 @@ class Container(unittest.TestCase):
 
     def test_stop_finishes_a_request_that_is_still_arriving(self):
         instance = self.start_and_migrate(self.instance())
-        body = hook.paid("evt_1")
-        with socket.create_connection(("127.0.0.1", PORT), hook.PATIENCE) as s:
-            s.sendall(("POST %s HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: %d\r\nStripe-Signature: %s\r\n\r\n"
-                       % (PATH, len(body), hook.sign(body))).encode())
-            self.assertIn(b"100 Continue", s.recv(4096))
-            instance.terminate()
-            hook.wait_for(lambda: not hook.listens(PORT), what="the port to close")
-            s.sendall(body)
-            response = hook.Answer(s.makefile("rb").read())
+        response = hook.deliver_during_stop(PORT, hook.paid("evt_1"), instance.terminate, PATH)
         self.assertEqual((response.status, response.word, instance.wait()), (200, "processed", 0), instance.log)
         self.assertEqual(self.db.count("ledger_entries"), 1)
 
