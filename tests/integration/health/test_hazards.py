@@ -29,7 +29,8 @@ class Outage(Case):
         self.assertEqual(self.ok("doctor", "--forwards").count("ok      billing        the application"), 2)
         self.library, self.sink_status = None, 500
         self.pay()
-        self.hookonce("dispatch", "--drain", "--max-time", "1s", code=None)
+        hook.wait_for(lambda: self.hookonce("dispatch", "--drain", "--max-time", "1s", code=None)
+                      and self.db.count("hookonce_queue", "last_error IS NOT NULL"), hook.PATIENCE, "a failed attempt")
 
         self.assertRegex(self.ask("", env=self.env).body.decode(), "(?s)<title>hookonce: forwards are failing<.*>Forwards are failing</h1>")
         self.assertRegex(self.ok("status"), r"\nstatus +failing\n.*\n +notice \[messages_retrying\]")

@@ -77,10 +77,15 @@ class Turns(Dispatch):
         self.addCleanup(rival.close)
         rival.run("BEGIN; SELECT pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 47);"
                   "UPDATE hookonce_queue SET state = 'sending', attempts = 1, available_at = now() + interval '1 hour' WHERE message_id = 1")
-        drain = self.start("--drain", "--max-time", "3s")
-        hook.wait_for(lambda: self.order or self.db.count("pg_stat_activity", "datname = current_database() AND wait_event = 'advisory'"))
+        drains = []
+
+        def claims():
+            if not drains or drains[-1].poll() is not None:  # on a busy machine, its time may be up before it claims
+                drains.append(self.start("--drain", "--max-time", "3s"))
+            return self.order or self.db.count("pg_stat_activity", "datname = current_database() AND wait_event = 'advisory'")
+        hook.wait_for(claims)
         rival.run("COMMIT")
-        drain.wait(hook.PATIENCE)
+        drains[-1].wait(hook.PATIENCE)
         self.assertEqual(self.order, [])
 
     def test_drain_takes_over_from_a_process_that_ends(self):

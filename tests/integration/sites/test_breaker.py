@@ -1,5 +1,6 @@
 """Guarantee 7: a hung site or database server blocks no other site, and nothing is lost or doubled meanwhile."""
 import concurrent.futures
+import contextlib
 import os
 import pathlib
 import signal
@@ -136,6 +137,20 @@ class EventType(Case):
         body = noted(next(self.serial), kind, **fields)
         return hook.signed(body, HOOKONCE_CONF=conf), body
 
+    @contextlib.contextmanager
+    def stalled(self, send):
+        """Enters while a request's handler has slept for a while. On a busy machine, the first one may end unseen."""
+        def seen():
+            if sent[-1].done():
+                sent.append(thread.submit(send))
+            return self.sessions("wait_event = 'PgSleep' AND now() - query_start BETWEEN '0.4s' AND '1.5s'")
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:
+            sent = [thread.submit(send)]
+            hook.wait_for(seen, 30, "a stalled request")
+            yield
+        for request in sent:
+            request.result()
+
     @hook.slow
     def test_other_types_pass_in_a_shared_pool(self):
         pool = self.shared_pool(1, self.shop)
@@ -152,11 +167,8 @@ class EventType(Case):
                     " $$ BEGIN PERFORM pg_sleep(30); EXCEPTION WHEN query_canceled THEN PERFORM pg_sleep(30); END $$")
         patient = self.site("patient", self.db.url)
         self.until("circuit breaker is open", lambda: hook.cgi(self.env, *self.note(self.shop)))
-        with concurrent.futures.ThreadPoolExecutor(1) as thread:
-            hanging = thread.submit(hook.cgi, self.env, *self.note(self.shop))
-            hook.wait_for(lambda: self.sessions("wait_event = 'PgSleep' AND now() - query_start BETWEEN '0.4s' AND '1.5s'"))
+        with self.stalled(lambda: hook.cgi(self.env, *self.note(self.shop))):
             self.assertAnswer(hook.cgi(self.env, *self.payment(patient)), 200, "processed")
-        hanging.result()
 
     @hook.slow
     def test_one_site_with_idle_processes_rejects_nothing(self):
@@ -164,11 +176,8 @@ class EventType(Case):
         pool = self.responder(4)
         patient = self.site("patient", self.db.url)
         self.until("circuit breaker is open", lambda: pool.request(*self.note(self.shop, sleeps=30)))
-        with concurrent.futures.ThreadPoolExecutor(1) as thread:
-            hanging = thread.submit(pool.request, *self.note(self.shop, sleeps=30))
-            hook.wait_for(lambda: self.sessions("wait_event = 'PgSleep' AND now() - query_start > '0.4s'"))
+        with self.stalled(lambda: pool.request(*self.note(self.shop, sleeps=30))):
             self.assertAnswer(pool.request(*self.note(patient)), 200, "processed")
-        hanging.result()
 
     @hook.slow
     def test_a_hang_is_no_evidence_against_another_site(self):
