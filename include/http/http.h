@@ -104,9 +104,6 @@ struct http_assistants {
     /* In an assistant: returns false if a request's database refuses a connection. Reads no body.
      * NULL stands for the taken requests. */
     bool (*connect)(void *self, const struct http_request *request);
-    /* In an assistant: as the finish of struct http_handler, for a request that the parent has
-     * taken. Returns false, and leaves the request to the parent, if the database refuses. */
-    bool (*finish)(void *self, void *taken);
     /* In an assistant: saves what it has collected, before it exits. */
     void (*end)(void *self);
     /* In the parent: releases a taken request that an assistant has finished. */

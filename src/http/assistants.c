@@ -72,23 +72,19 @@ static void assist_with_next(void)
     handler->after(handler->self);
 }
 
-/* A leftover that is claimed but not served goes back to the parent, in assistants_end. */
+static void serve_leftover(int i)
+{
+    exchange_finish(backlog.left[i], backlog.handler);
+    backlog.left[i] = NULL;
+    backlog.claims->served[i] = true;
+}
+
 static void assist_with_leftovers(void)
 {
-    const struct http_handler *handler = backlog.handler;
-
-    if (!handler->assistants->connect(handler->self, NULL))
+    if (!backlog.handler->assistants->connect(backlog.handler->self, NULL))
         return;
-    for (int i; (i = backlog.claims->count++) < backlog.count;) {
-        struct exchange *x = backlog.left[i];
-
-        exchange_log(x);
-        if (!handler->assistants->finish(handler->self, x->taken))
-            break;
-        exchange_end(x);
-        backlog.claims->served[i] = true;
-    }
-    exchange_log(NULL);
+    for (int i; (i = backlog.claims->count++) < backlog.count;)
+        serve_leftover(i);
 }
 
 static bool share_claims(void)
@@ -141,8 +137,7 @@ void assistants_finish(struct exchange *const *left, int count)
     for (int i; (i = backlog.claims->count++) < backlog.count;) {
         if (clock_left(backlog.patient_until) == 0)
             hand_over();
-        exchange_finish(backlog.left[i], backlog.handler);
-        backlog.left[i] = NULL;
+        serve_leftover(i);
     }
 }
 
@@ -159,7 +154,7 @@ struct exchange *assistants_end(void)
         if (x != NULL && backlog.claims->served[i]) {
             backlog.handler->assistants->drop(backlog.handler->self, x->taken);
             exchange_drop(x);
-        } else if (x != NULL) { /* its assistant was refused or killed; the key makes this safe */
+        } else if (x != NULL) { /* its assistant was killed; the key makes a second try safe */
             exchange_finish(x, backlog.handler);
         }
     }

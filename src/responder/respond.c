@@ -41,6 +41,9 @@ enum {
     /* An assistant gives up if the database refuses its connection within this time. After a mere
      * timeout it goes on, because its parent would wait for that database too. */
     ASSISTANT_CONNECT_MS = 500,
+    /* The same if its parent is connected. That server is more likely to be distant or busy than to
+     * hang, and going on before its refusal would fail requests that the parent can store. */
+    ASSISTANT_SLOW_CONNECT_MS = 2000,
 };
 
 struct responder {
@@ -335,13 +338,6 @@ static enum status store_alone(struct responder *responder, struct request *r)
     return store_or_spool(site, r);
 }
 
-static void end_pending(struct responder *responder, struct request *r)
-{
-    batch_note_result(&responder->site->store, r);
-    end_request(responder, r);
-    responder->pending--;
-}
-
 /* Step 3. The transport first calls this without may_block for the whole batch, so that committed
  * requests get their responses without waiting for those that must be stored alone. */
 bool responder_finish(void *self, void *taken, bool may_block)
@@ -354,7 +350,9 @@ bool responder_finish(void *self, void *taken, bool may_block)
             return false;
         r->reply->status = store_alone(responder, r);
     }
-    end_pending(responder, r);
+    batch_note_result(&responder->site->store, r);
+    end_request(responder, r);
+    responder->pending--;
     return true;
 }
 
@@ -427,24 +425,14 @@ static bool assistant_connect(void *self, const struct http_request *request)
     const struct conf_lookup variables = request ? variables_of(request) : (struct conf_lookup){0};
     const struct responder *responder = self;
     struct site *site = responder->site;
+    int wait_ms;
 
     if (request != NULL && sites_find(responder->sites, &variables, &site) != ST_OK)
         return true; /* its response needs no database */
     site_reserve_connection(site);
-    db_until(site->db, clock_ms() + ASSISTANT_CONNECT_MS);
+    wait_ms = site->parent_connected ? ASSISTANT_SLOW_CONNECT_MS : ASSISTANT_CONNECT_MS;
+    db_until(site->db, clock_ms() + wait_ms);
     return db_ready(site->db) != ST_DB_DOWN;
-}
-
-/* A distant or busy server may refuse only after ASSISTANT_CONNECT_MS. */
-static bool assistant_finish(void *self, void *taken)
-{
-    struct request *r = taken;
-
-    r->reply->status = store_alone(self, r);
-    if (r->reply->status == ST_DB_DOWN)
-        return false;
-    end_pending(self, r);
-    return true;
 }
 
 static void assistant_end(void *self)
@@ -463,10 +451,5 @@ static void assistant_drop(void *self, void *taken)
 }
 
 const struct http_assistants responder_assistants = {
-    .limit = assistant_limit,
-    .begin = assistant_begin,
-    .connect = assistant_connect,
-    .finish = assistant_finish,
-    .end = assistant_end,
-    .drop = assistant_drop,
+    assistant_limit, assistant_begin, assistant_connect, assistant_end, assistant_drop,
 };

@@ -101,7 +101,7 @@ MUTANTS = {
          ["receive/test_batches.py::Batches::test_function_that_turns_slow"]),
         ("a refused assistant fails a request", [("src/http/assistants.c", "&x->request : NULL))", "&x->request : NULL) && false)")],
          ["receive/test_batches.py::Batches::test_no_connection_for_a_request_outside_the_batch"]),
-        ("an assistant that is refused late fails a batch", [("src/responder/respond.c", "if (r->reply->status == ST_DB_DOWN)", "if (false)")],
+        ("an assistant that is refused late fails a batch", [("src/responder/respond.c", "site->parent_connected ?", "false ?")],
          ["receive/test_batches.py::Batches::test_assistants_are_refused_late"]),
         ("a batch uses up a delivery's time", [("src/inbox/store.c", "r->gathered &&", "false &&")],
          ["receive/test_batches.py::Batches::test_no_connection_for_assistants"]),

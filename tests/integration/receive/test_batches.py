@@ -271,8 +271,8 @@ class Batches(hook.Case):
     @hook.slow
     def test_no_connection_for_a_request_outside_the_batch(self):
         """A large request cannot join a batch. It waits for the process, instead of failing in an assistant."""
+        self.allow_one_connection()
         self.until_one_round_trip(lambda: [self.new("noted.own") for _ in range(4)], ["processed"] * 4)
-        self.proxy.refuse()
         self.assertEqual(self.send([request(noted("slow", sleeps=1.2)), request(noted("large", text="x" * 70000))]), ["processed"] * 2)
 
     @hook.slow
@@ -284,11 +284,12 @@ class Batches(hook.Case):
 
     @hook.slow
     def test_assistants_are_refused_late(self):
-        """As by a distant or busy server. Until the refusal, an assistant cannot tell that server from one that hangs."""
+        """As by a distant or busy server. Neither the batch fails, nor the large request that waits behind it."""
         self.allow_one_connection()
         self.until_one_round_trip(lambda: [self.new("noted.own") for _ in range(8)], ["processed"] * 8)
-        self.login_seconds = 0.6
-        self.assertEqual(self.send([request(noted("slow%d" % n, sleeps=0.7)) for n in range(4)]), ["processed"] * 4)
+        self.login_seconds = 0.55
+        batch = [request(noted("slow%d" % n, sleeps=0.7)) for n in range(3)]
+        self.assertEqual(self.send(batch + [request(noted("large", text="x" * 70000))]), ["processed"] * 4)
         assert_noted_once(self)
 
     @hook.slow

@@ -90,13 +90,9 @@ class Proxy:
             except OSError:
                 pass
 
-    def refuse(self):
-        """From now on the kernel refuses new connections, at once even on a busy machine. The open ones stay."""
+    def close(self):
         self.listener.shutdown(socket.SHUT_RDWR)  # close() alone would leave the thread in accept()
         self.acceptor.join()
-
-    def close(self):
-        self.refuse()
         self.listener.close()
         self.cut()
         for s in self.sockets:
