@@ -224,7 +224,8 @@ TEXT
 }
 
 owner=$(cat "$demo/pid" 2>/dev/null || true)
-if [ "$(readlink "/proc/${owner:-none}/cwd")" = "$PWD" ] &&
+# In a restarted container, this run can have the pid of the last one.
+if [ "$owner" != $$ ] && [ "$(readlink "/proc/${owner:-none}/cwd")" = "$PWD" ] &&
     grep -q demo.sh "/proc/$owner/cmdline"; then
     fail "the demo is already running; stop it with Ctrl-C, or: kill $owner"
 fi

@@ -172,6 +172,14 @@ class Demo(unittest.TestCase):
         self.assertClean()
 
     @hook.slow
+    def test_in_a_restarted_container(self):
+        """The run that was killed there had the same pid."""
+        run = subprocess.run(["sh", "-c", "mkdir -p var/demo; echo $$ >var/demo/pid; exec tests/tools/demo.sh"], cwd=self.root, text=True,
+                             env={**self.env, "B": self.build, "ONCE": "1"}, stdin=subprocess.DEVNULL, capture_output=True, timeout=hook.PATIENCE)
+        self.assertEqual(run.returncode, 0, run)
+        self.assertIn("Cleaning up after an earlier run.", run.stdout)
+
+    @hook.slow
     def test_database_url(self):
         """DATABASE_URL: that database, no cluster; the rows stay, and a second run tells the
         truth about them. A wrong one ends with a sentence, and no server is left."""
