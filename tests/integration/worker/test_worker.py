@@ -468,6 +468,12 @@ class AfterTheAnswer(WorkerCase):
 
     def test_database_is_silent(self):
         """A database that does not answer is waited for a second, not for as long as a claim may take."""
+        def timed_out_polls():
+            """There are none if a busy machine uses up the second before the connection is begun."""
+            run = subprocess.run(["strace", "-f", "-z", "-e", "trace=poll", hook.FCGI], input=FIRST, capture_output=True,
+                                 env={**self.env, **hook.signed(FIRST, "wrong", path="/other"), "ASAN_OPTIONS": "detect_leaks=0"})
+            self.assertIn(b"no_such_endpoint", run.stdout)  # starts no timer process, which strace would wait for
+            return [int(ms) for ms in re.findall(rb"\bpoll\(.*, (\d+)\) += 0", run.stderr, re.M)]
         with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as silent:
             silent.bind(folder + "/.s.PGSQL.5432")
             silent.listen()
@@ -475,11 +481,7 @@ class AfterTheAnswer(WorkerCase):
                 text = f.read().replace(self.db.url, "host=%s user=x dbname=x" % folder)
             with open(self.conf, "w") as f:
                 f.write(text)
-            run = subprocess.run(["strace", "-f", "-z", "-e", "trace=poll", hook.FCGI], input=FIRST, capture_output=True,
-                                 env={**self.env, **hook.signed(FIRST, "wrong", path="/other"), "ASAN_OPTIONS": "detect_leaks=0"})
-        self.assertIn(b"no_such_endpoint", run.stdout)  # starts no timer process, which strace would wait for
-        waits = [int(ms) for ms in re.findall(rb"\bpoll\(.*, (\d+)\) += 0", run.stderr, re.M)]
-        self.assertTrue(waits and max(waits) <= 1000, waits)
+            self.assertLessEqual(max(hook.wait_for(timed_out_polls, what="a wait for the database")), 1000)
 
     def test_budget(self):
         """While another process has the slot for overtime, this one ends with its budget."""
