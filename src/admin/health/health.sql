@@ -11,6 +11,7 @@ SELECT extract(epoch FROM now())::bigint,
        has_column_privilege('webhook_inbox', 'payload', 'SELECT'),
        has_column_privilege('webhook_inbox', 'payload', 'SELECT') AND has_column_privilege('webhook_inbox', 'request', 'SELECT')
          AND has_column_privilege('webhook_inbox', 'raw_body', 'SELECT') AND has_table_privilege('outbox', 'SELECT')
+         AND has_table_privilege(to_regclass('hookonce_filtering'), 'SELECT')
          AND has_function_privilege(to_regprocedure('hookonce_forward(text, text, text[], jsonb)'), 'EXECUTE')
          AND has_function_privilege(to_regprocedure('hookonce_place(text, jsonb, jsonb)'), 'EXECUTE')
          AND has_function_privilege(to_regprocedure('hookonce_matches(text, jsonb)'), 'EXECUTE'),

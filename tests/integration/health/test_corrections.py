@@ -40,6 +40,17 @@ class Sinks(Case):
         self.assertEqual([(f["severity"], f["count"]) for f in self.findings()], [("ok", 1)])  # the event before the sink
 
     @hook.slow
+    def test_a_role_that_may_read_payloads_but_not_the_filters_says_so(self):
+        env, role = self.role()
+        self.db.sql("GRANT SELECT ON ALL TABLES IN SCHEMA public TO {0}; GRANT SELECT ON ALL SEQUENCES IN SCHEMA public TO {0};"
+                    "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO {0}; REVOKE ALL ON hookonce_filtering FROM {0}".format(role))
+        self.forward("when = body:type order.paid")
+        self.deliver(self.next_event("order.paid"))
+        self.assertEqual(self.received(), ["evt_1"])
+        self.configure("forward = crm\n" + self.sink + "when = body:type order.paid", database=env["DATABASE_URL"])
+        self.assertEqual(self.codes(), ["check_incomplete"])
+
+    @hook.slow
     def test_a_corrected_condition(self):
         self.forward("when = body:data.object.shop nort")
         for shop in "north", "south", "north":
