@@ -137,6 +137,8 @@ void db_take_connection(struct db *db, struct db *from);
 
 /* Returns whether there is a session; its connection may still turn out to be dead. */
 bool db_connected(const struct db *db);
+/* The same, but false during the login, which only a stall callback can observe. */
+bool db_logged_in(const struct db *db);
 /* Returns the pid that the server named at login; a pooler reports a random one. Needs a session.
  */
 int db_backend_pid(const struct db *db);

@@ -33,7 +33,6 @@ struct site {
     bool persistent;            /* FastCGI: the process serves further requests */
     bool quiet;                 /* successes are not logged, unless the configuration names a log */
     bool own;                   /* the process is supervised, and its environment names this site */
-    bool parent_connected;      /* at sites_forked, the parent had a connection to the database */
     struct response_counts counts;
     struct conf *rejected; /* the changed configuration that could not replace conf; or NULL */
     struct outdated outdated;

@@ -152,6 +152,11 @@ bool db_connected(const struct db *db)
     return db->conn != NULL;
 }
 
+bool db_logged_in(const struct db *db)
+{
+    return db->conn != NULL && db->pq->PQstatus(db->conn) == CONNECTION_OK;
+}
+
 void db_until(struct db *db, int64_t deadline_ms)
 {
     db->deadline = deadline_ms;

@@ -41,8 +41,7 @@ enum {
     /* An assistant gives up if the database refuses its connection within this time. After a mere
      * timeout it goes on, because its parent would wait for that database too. */
     ASSISTANT_CONNECT_MS = 500,
-    /* The same if its parent is connected. That server is more likely to be distant or busy than to
-     * hang, and going on before its refusal would fail requests that the parent can store. */
+    /* The same where going on before a late refusal would fail requests; see awaits_refusal. */
     ASSISTANT_SLOW_CONNECT_MS = 2000,
 };
 
@@ -60,6 +59,7 @@ struct responder {
     bool skips_signature; /* responder_recover */
     int64_t recovered_us; /* likewise: when the event would have arrived; 0: unknown */
     bool needs_trim;      /* a large body was read since responder_after */
+    bool awaits_refusal;  /* in an assistant: the result of that function for the batch's site */
 };
 
 struct responder *responder_new(void)
@@ -412,10 +412,19 @@ static int assistant_limit(void *self)
     return sites_connection_limit(responder->sites);
 }
 
+/* A server that has accepted the parent is more likely to be distant or busy than to hang, and the
+ * parent can store what an assistant is refused. With a spool, a refusal fails no request, and the
+ * longer wait would use up the time for spooling during a real hang. */
+static bool awaits_refusal(const struct site *site)
+{
+    return db_logged_in(site->db) && !conf_spools(site->conf);
+}
+
 static void assistant_begin(void *self)
 {
     struct responder *responder = self;
 
+    responder->awaits_refusal = awaits_refusal(responder->site);
     responder->pending = 0; /* a request that the assistant takes may be for another site */
     sites_forked(responder->sites);
 }
@@ -425,13 +434,13 @@ static bool assistant_connect(void *self, const struct http_request *request)
     const struct conf_lookup variables = request ? variables_of(request) : (struct conf_lookup){0};
     const struct responder *responder = self;
     struct site *site = responder->site;
-    int wait_ms;
+    bool patient;
 
     if (request != NULL && sites_find(responder->sites, &variables, &site) != ST_OK)
         return true; /* its response needs no database */
     site_reserve_connection(site);
-    wait_ms = site->parent_connected ? ASSISTANT_SLOW_CONNECT_MS : ASSISTANT_CONNECT_MS;
-    db_until(site->db, clock_ms() + wait_ms);
+    patient = responder->awaits_refusal && site == responder->site;
+    db_until(site->db, clock_ms() + (patient ? ASSISTANT_SLOW_CONNECT_MS : ASSISTANT_CONNECT_MS));
     return db_ready(site->db) != ST_DB_DOWN;
 }
 

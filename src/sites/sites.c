@@ -39,7 +39,6 @@ void sites_forked(struct sites *sites)
     for (int i = 0; i < sites->count; i++) {
         struct site *site = &sites->entries[i].slot->site;
 
-        site->parent_connected = site->db != NULL && db_connected(site->db);
         if (site->db != NULL)
             db_disown(site->db);
         response_counts_release(&site->counts);

@@ -59,7 +59,7 @@ def history(rng, rounds):
 
 class Batches(hook.Case):
     keys = ""
-    login_seconds = 0
+    login_seconds = logins = 0
 
     def setUp(self):
         super().setUp()
@@ -70,8 +70,9 @@ class Batches(hook.Case):
         self.r = self.start()
 
     def see(self, kind, counted):
-        """Delays a login, counts Sync, and cuts the connection at the client's Execute or the server's CommandComplete."""
+        """Counts and delays a login, counts Sync, and cuts the connection at the client's Execute or the server's CommandComplete."""
         if kind == b"":
+            self.logins += 1
             time.sleep(self.login_seconds)
         self.round_trips += (kind, counted) == (b"S", b"E")
         if kind == counted and kind in self.cut_after:
@@ -84,6 +85,11 @@ class Batches(hook.Case):
     def start(self):
         self.write_conf(self.keys, *SECTIONS, database="env:DATABASE_URL")
         return self.responder(DATABASE_URL=self.proxy.url)
+
+    def start_with_spool(self):
+        self.r.stop()
+        self.keys = "spool = " + self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))
+        self.r = self.start()
 
     def new(self, kind, endpoint="sync"):
         n = next(self.serial)
@@ -292,6 +298,29 @@ class Batches(hook.Case):
         self.assertEqual(self.send(batch + [request(noted("large", text="x" * 70000))]), ["processed"] * 4)
         assert_noted_once(self)
 
+    def until_slow_logins(self, count, disconnected=False):
+        """Sends a large request behind a slow one. An assistant that takes the server for hung logs in twice."""
+        def counted():
+            self.login_seconds = 0
+            self.until_one_round_trip(lambda: [self.new("noted.own") for _ in range(4)], ["processed"] * 4)
+            if disconnected:
+                self.proxy.cut()
+            self.login_seconds, self.logins, n = 0.9, 0, next(self.serial)
+            requests = [request(noted("slow%d" % n, sleeps=0.5)), request(noted("large%d" % n, text="x" * 70000))]
+            self.assertEqual(self.send(requests), ["processed"] * 2)
+            return self.logins == count
+        hook.wait_for(counted, 30, "%d logins" % count)
+
+    @hook.slow
+    def test_assistant_with_a_spool_awaits_no_refusal(self):
+        """If the server hangs, that wait would put the response after the provider's timeout."""
+        self.start_with_spool()
+        self.until_slow_logins(2)
+
+    @hook.slow
+    def test_assistant_awaits_no_refusal_during_its_parents_login(self):
+        self.until_slow_logins(3, disconnected=True)
+
     @hook.slow
     def test_a_killed_assistant_loses_nothing(self):
         self.block("noted", "id")
@@ -304,10 +333,7 @@ class Batches(hook.Case):
 
     @hook.slow
     def test_overdue_deliveries_are_spooled(self):
-        self.r.stop()
-        spool = self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))
-        self.keys = "spool = " + spool
-        self.r = self.start()
+        self.start_with_spool()
         self.block("webhook_inbox", "event_id")
         answers = [hook.fcgi_answer(s) for s in self.in_one_batch(lambda: self.blocked(12, "async"), "async")]
         self.assertEqual([a.word for a in answers], ["spooled"] * 12)
