@@ -31,7 +31,7 @@ GUARDS = {"tests/integration/" + test for test in runpy.run_path(str(TESTS / "to
 sys.path[:0] = glob.glob("%s/lib/[a-z]*/" % TESTS)
 
 # These start first, so that no worker is left alone with one at the end. The others follow by file size.
-LONGEST = ("test_container", "test_conformance", "test_stack", "test_move", "test_memory", "test_fault_injection", "test_debian_package", "test_tarball",
+LONGEST = ("test_conformance", "test_stack", "test_move", "test_memory", "test_fault_injection",
            "test_web_servers", "test_outages", "test_schema_damage", "test_configuration", "test_privileges", "test_agreement",
            "test_ordinary_month",
            "test_criterion", "test_dispatch", "test_connections", "test_example_handlers", "test_worker", "test_response_counts",
@@ -39,6 +39,8 @@ LONGEST = ("test_container", "test_conformance", "test_stack", "test_move", "tes
            "test_never_lost", "test_sdk_oracles", "test_signature_schemes", "test_fcgi", "test_dashboard", "test_guide_examples",
            "test_demo", "test_reconcile", "test_verdicts", "test_timeouts", "test_dashboard_actions", "test_id_lists",
            "test_conf_errors", "test_doctor", "test_retry_schedules", "test_real_senders")
+# These come last. Each compiles the product, which keeps the cores busy, and takes nearly HANG_SECONDS beside the others.
+BUILDERS = ("test_container", "test_tarball", "test_debian_package")
 
 SETTINGS = ("--no-sync",
             "checkpoint_flush_after = 0", "bgwriter_flush_after = 0",  # these would still write to the disk
@@ -168,7 +170,7 @@ def pytest_collection_modifyitems(items):
         if tests[path] <= 2:
             files.insert(workers, files.pop())
     position = {path: i for i, path in enumerate(files)}
-    items.sort(key=lambda item: position[item.path])
+    items.sort(key=lambda item: (item.path.stem in BUILDERS, position[item.path]))
 
 
 def create_once(directory, create):
