@@ -39,7 +39,7 @@ LONGEST = ("test_conformance", "test_stack", "test_move", "test_memory", "test_f
            "test_never_lost", "test_sdk_oracles", "test_signature_schemes", "test_fcgi", "test_dashboard", "test_guide_examples",
            "test_demo", "test_reconcile", "test_verdicts", "test_timeouts", "test_dashboard_actions", "test_id_lists",
            "test_conf_errors", "test_doctor", "test_retry_schedules", "test_real_senders")
-# These come last. Each compiles the product, which keeps the cores busy, and takes nearly HANG_SECONDS beside the others.
+# These come last. Each compiles the product, and could exceed HANG_SECONDS if it shared the cores with all other tests.
 BUILDERS = ("test_container", "test_tarball", "test_debian_package")
 
 SETTINGS = ("--no-sync",

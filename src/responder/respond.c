@@ -41,7 +41,7 @@ enum {
     /* An assistant gives up if the database refuses its connection within this time. After a mere
      * timeout it goes on, because its parent would wait for that database too. */
     ASSISTANT_CONNECT_MS = 500,
-    /* The same where going on before a late refusal would fail requests; see awaits_refusal. */
+    /* A longer wait, for a site that has no spool and to which the parent is connected. */
     ASSISTANT_SLOW_CONNECT_MS = 2000,
 };
 
@@ -59,7 +59,7 @@ struct responder {
     bool skips_signature; /* responder_recover */
     int64_t recovered_us; /* likewise: when the event would have arrived; 0: unknown */
     bool needs_trim;      /* a large body was read since responder_after */
-    bool awaits_refusal;  /* in an assistant: the result of that function for the batch's site */
+    bool awaits_refusal;  /* in an assistant: the batch's site gets ASSISTANT_SLOW_CONNECT_MS */
 };
 
 struct responder *responder_new(void)
@@ -412,9 +412,9 @@ static int assistant_limit(void *self)
     return sites_connection_limit(responder->sites);
 }
 
-/* A server that has accepted the parent is more likely to be distant or busy than to hang, and the
- * parent can store what an assistant is refused. With a spool, a refusal fails no request, and the
- * longer wait would use up the time for spooling during a real hang. */
+/* A server that has accepted the parent is probably slow rather than hung. If it refuses an
+ * assistant that is still waiting, the parent stores the requests itself. A site with a spool keeps
+ * the short wait, because during a real hang the long one would use up the time for spooling. */
 static bool awaits_refusal(const struct site *site)
 {
     return db_logged_in(site->db) && !conf_spools(site->conf);
