@@ -82,6 +82,8 @@ struct site *sites_requested(struct sites *sites);
 int sites_idle(struct sites *sites, bool supervised);
 /* Returns how many database connections the process may keep (HOOKONCE_CONNECTIONS). */
 int sites_connection_limit(const struct sites *sites);
+/* Returns whether this process's pool has served more than one site. */
+bool sites_share_pool(void);
 /* In a forked process: leaves the sessions, the unwritten response counts and the work after
  * earlier requests to the parent. */
 void sites_forked(struct sites *sites);

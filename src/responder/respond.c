@@ -41,7 +41,7 @@ enum {
     /* An assistant gives up if the database refuses its connection within this time. After a mere
      * timeout it goes on, because its parent would wait for that database too. */
     ASSISTANT_CONNECT_MS = 500,
-    /* A longer wait, for a site that has no spool and to which the parent is connected. */
+    /* A longer wait, for a pool's only site if it has no spool and the parent is connected. */
     ASSISTANT_SLOW_CONNECT_MS = 2000,
 };
 
@@ -413,11 +413,11 @@ static int assistant_limit(void *self)
 }
 
 /* A server that has accepted the parent is probably slow rather than hung. If it refuses an
- * assistant that is still waiting, the parent stores the requests itself. A site with a spool keeps
- * the short wait, because during a real hang the long one would use up the time for spooling. */
+ * assistant that is still waiting, the parent stores the requests itself. During a real hang,
+ * however, the long wait would delay other sites, and use up the time for spooling. */
 static bool awaits_refusal(const struct site *site)
 {
-    return db_logged_in(site->db) && !conf_spools(site->conf);
+    return db_logged_in(site->db) && !sites_share_pool() && !conf_spools(site->conf);
 }
 
 static void assistant_begin(void *self)

@@ -34,6 +34,11 @@ int sites_connection_limit(const struct sites *sites)
     return sites->connections.limit;
 }
 
+bool sites_share_pool(void)
+{
+    return pool_is_shared();
+}
+
 void sites_forked(struct sites *sites)
 {
     for (int i = 0; i < sites->count; i++) {

@@ -105,6 +105,8 @@ MUTANTS = {
          ["receive/test_batches.py::Batches::test_assistants_are_refused_late"]),
         ("an assistant's login uses up the time for the spool", [("src/responder/respond.c", " && !conf_spools(site->conf);", ";")],
          ["receive/test_batches.py::Batches::test_assistant_with_a_spool_awaits_no_refusal"]),
+        ("an assistant's login delays other sites", [("src/responder/respond.c", " && !sites_share_pool()", "")],
+         ["receive/test_batches.py::Batches::test_assistant_in_a_shared_pool_awaits_no_refusal"]),
         ("an assistant takes its parent's login for a session", [("src/responder/respond.c", "return db_logged_in(", "return db_connected(")],
          ["receive/test_batches.py::Batches::test_assistant_awaits_no_refusal_during_its_parents_login"]),
         ("a batch uses up a delivery's time", [("src/inbox/store.c", "r->gathered &&", "false &&")],

@@ -318,6 +318,13 @@ class Batches(hook.Case):
         self.until_slow_logins(2)
 
     @hook.slow
+    def test_assistant_in_a_shared_pool_awaits_no_refusal(self):
+        """If the server hangs, that wait would hold up the other sites' requests."""
+        variables, body = self.new("plan.updated")
+        self.assertEqual(self.send([({**variables, "DATABASE_URL": self.db.url}, body)]), ["ignored"])
+        self.until_slow_logins(2)
+
+    @hook.slow
     def test_assistant_awaits_no_refusal_during_its_parents_login(self):
         self.until_slow_logins(3, disconnected=True)
 
