@@ -46,6 +46,12 @@ MUTANTS = {
         ("Node lowers SERIALIZABLE", [(PROTOCOL, ' && !values.includes("SERIALIZABLE")', "")], [MYSQL2 + "test_serializable_is_kept"]),
         ("Node commits a trial in a custom session", [(MIDDLEWARE, "succeeded && !isTrial", "succeeded")], [MISUSE + "test_sqlite"]),
     ),
+    11: (
+        ("Node rolls back on a closed socket", [(PROTOCOL, "yield setImmediate().then(() => setImmediate());", ";")],
+         [MISUSE + "test_postgres_js_survives_a_lost_connection"]),
+        ("Node lets the work continue on a closed socket", [(GUARD, " || hasCode(error, CONNECTION_LOST)", "")],
+         [MISUSE + "test_postgres_js_survives_a_lost_connection"]),
+    ),
     12: (
         ("Node leaves its lock timeout to the work", [(PROTOCOL, "    yield session.execute(RESTORE_WAIT.mysql);", "")], [MYSQL2 + "test_an_attempt_that_hangs"]),
         ("Node lets a backlog take the whole pool", [(PROTOCOL, "slotsOf(adapter.pool)", "Infinity")], [MISUSE + "test_mariadb"]),

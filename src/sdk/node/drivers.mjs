@@ -208,7 +208,8 @@ function guardedQuery(value, sql, guard) {
     // helper's transaction the guard must know when each ends.
     const mustWait = (query.strings.length === 0 || guard.inHelper) && !query.cursorRows;
     handler(query);
-    return mustWait ? query.catch(() => {}) : undefined;
+    const ended = query.catch((/** @type {unknown} */ error) => guard.record(error));
+    return mustWait ? ended : undefined;
   }
   const send = (/** @type {any} */ query) => guard.send((text) => start(query, text), query.strings.join("?")).catch((error) => query.reject(error));
   return Object.assign(value, { handler: Object.assign(send, handler) });

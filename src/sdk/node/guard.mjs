@@ -5,6 +5,7 @@ import { setImmediate } from "node:timers/promises";
 const DUPLICATE_KEY = ["23505", "ER_DUP_ENTRY", "SQLITE_CONSTRAINT_PRIMARYKEY", "SQLITE_CONSTRAINT_UNIQUE", 1555, 2067, "P2002", "UniqueConstraintViolation"];
 /** MySQL may roll back the whole transaction at these errors. */
 const ROLLED_BACK = ["ER_LOCK_DEADLOCK", "ER_LOCK_WAIT_TIMEOUT", "ER_CHECKREAD", "P2034", "TransactionWriteConflict"];
+const CONNECTION_LOST = ["CONNECTION_CLOSED", "ECONNRESET", "ECONNABORTED", "EPIPE", "ETIMEDOUT", "EHOSTUNREACH", "ENETUNREACH"];
 
 /**
  * Whether an error, or the driver's error that an ORM has wrapped in it, has one of the codes.
@@ -156,7 +157,7 @@ export class Guard {
   record(error) {
     if (!this.open) return;
     const mayCatch = this.#transaction?.errorsUnseen || hasCode(error, DUPLICATE_KEY);
-    if (!mayCatch || hasCode(error, ROLLED_BACK) || this.#sqliteHasEnded()) this.error ??= error;
+    if (!mayCatch || hasCode(error, ROLLED_BACK) || hasCode(error, CONNECTION_LOST) || this.#sqliteHasEnded()) this.error ??= error;
   }
 
   #sqliteHasEnded() {

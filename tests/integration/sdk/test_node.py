@@ -135,7 +135,8 @@ class WithBinaryLog(MariaDB):
 class Misuse(unittest.TestCase):
     ORMS = "prisma", "drizzle", "kysely", "knex", "typeorm"
 
-    def assertCases(self, kind, *libraries):
+    def run_script(self, kind, name, *arguments):
+        """Runs a file of tests in Node, which must pass. Returns its output."""
         class Cases(sdk_node.Once):
             variables = {"LIBRARY": "prisma"}
 
@@ -147,17 +148,24 @@ class Misuse(unittest.TestCase):
         server(kind).reset()
         project = Cases(server(kind))
         self.addCleanup(project.close)
-        script = shutil.copy(stack_apps.SOURCES / "node_once_cases.mjs", project.directory)
+        script = shutil.copy(stack_apps.SOURCES / name, project.directory)
         released = subprocess.run(["git", "archive", RELEASE + ":src/sdk/node"], cwd=hook.ROOT, capture_output=True)
         if released.returncode == 0:  # a checkout may lack the history
             (project.directory / "released").mkdir()
             subprocess.run(["tar", "-x", "-C", project.directory / "released"], input=released.stdout, check=True)
             project.env["RELEASED"] = "./released/index.mjs"
-        run = subprocess.run([sdk_node.node(), "--no-warnings", "--test-force-exit", "--test-reporter=spec", script, *libraries, *self.ORMS],
+        run = subprocess.run([sdk_node.node(), "--no-warnings", "--test-force-exit", "--test-reporter=spec", script, *arguments],
                              env=project.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=hook.PATIENCE)
         print(run.stdout)
         self.assertEqual(run.returncode, 0, run.stdout.partition("failing tests")[2])
-        self.assertIn("applyOnce() refuses", run.stdout)
+        return run.stdout
+
+    def assertCases(self, kind, *libraries):
+        self.assertIn("applyOnce() refuses", self.run_script(kind, "node_once_cases.mjs", *libraries, *self.ORMS))
+
+    def test_postgres_js_survives_a_lost_connection(self):
+        """Guarantee 11: the same statements in autocommit fail, and harm neither the process nor its pool."""
+        self.assertIn("postgres.js 4", self.run_script(PostgreSQL, "node_lost_connection.mjs"))
 
     def test_prisma_8_is_refused(self):
         script = """import postgres from "@prisma/orm-postgres/runtime";
