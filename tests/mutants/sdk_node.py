@@ -47,7 +47,7 @@ MUTANTS = {
         ("Node commits a trial in a custom session", [(MIDDLEWARE, "succeeded && !isTrial", "succeeded")], [MISUSE + "test_sqlite"]),
     ),
     11: (
-        ("Node rolls back on a closed socket", [(PROTOCOL, "yield setImmediate().then(() => setImmediate());", ";")],
+        ("Node rolls back on a closed socket", [(PROTOCOL, "yield letSocketClose();", ";")],
          [MISUSE + "test_postgres_js_survives_a_lost_connection"]),
         ("Node lets the work continue on a closed socket", [(GUARD, " || hasCode(error, CONNECTION_LOST)", "")],
          [MISUSE + "test_postgres_js_survives_a_lost_connection"]),

@@ -1,4 +1,5 @@
 // The adapters for bare database drivers, and the thin objects through which the work reaches their connections.
+import { letSocketClose } from "./guard.mjs";
 /** @import { Block, Guard } from "./guard.mjs" */
 /** @import { Adapter, Session } from "./protocol.mjs" */
 
@@ -206,8 +207,9 @@ function guardedQuery(value, sql, guard) {
     if (replacement) return sql.unsafe(replacement).then((/** @type {unknown} */ result) => query.resolve(result));
     // postgres.js keeps the order, so queries can still be pipelined. But sql.file() sends its query later, and in a
     // helper's transaction the guard must know when each ends.
-    const mustWait = (query.strings.length === 0 || guard.inHelper) && !query.cursorRows;
+    const mustWait = query.strings.length === 0 || guard.inHelper;
     handler(query);
+    if (query.cursorRows) return undefined; // it runs the application's code, which has statements and errors of its own
     const ended = query.catch((/** @type {unknown} */ error) => guard.record(error));
     return mustWait ? ended : undefined;
   }
@@ -228,7 +230,9 @@ export function guardedPostgresJs(sql, guard, block) {
   function nest(name, args) {
     const [options, callback] = args[0]?.raw ? [[], (/** @type {any} */ inner) => inner(...args)] : [args.slice(0, -1), args.at(-1)];
     const awaitAll = (/** @type {unknown} */ result) => (Array.isArray(result) ? Promise.all(result) : result);
-    return guard.nest((body) => sql[name](...options, body), (inner) => awaitAll(callback(inner)), (inner, own) => guardedPostgresJs(inner, guard, own));
+    // The guard does not see the errors of the savepoint's own statements.
+    const failLater = (/** @type {unknown} */ error) => letSocketClose().then(() => Promise.reject(error));
+    return guard.nest((body) => sql[name](...options, body).catch(failLater), (inner) => awaitAll(callback(inner)), (inner, own) => guardedPostgresJs(inner, guard, own));
   }
   return new Proxy(sql, {
     apply: (_, self, args) => guardedQuery(sql(...args), sql, guard),

@@ -21,6 +21,12 @@ export function hasCode(error, codes) {
   return false;
 }
 
+/**
+ * Waits for a whole turn of the event loop. postgres.js 3 fails a statement up to that long before it notices that its
+ * socket has closed. Another statement in between, even a ROLLBACK, would crash the process or block that connection for good.
+ */
+export const letSocketClose = () => setImmediate().then(() => setImmediate());
+
 const COMMENT = /--[^\n]*(?:\n|$)|\/\*(?:[^*]|\*(?!\/))*\*\//g;
 const TRANSACTION_STATEMENT = new RegExp(String.raw`^(?:\s|${COMMENT.source})*(?:(BEGIN|START\s+TRANSACTION)|(COMMIT|END)|ROLLBACK|ABORT)\b(.*)`, "is");
 /** What follows the first word in ROLLBACK TO SAVEPOINT, and in MariaDB's compound statement. */

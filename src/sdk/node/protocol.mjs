@@ -1,7 +1,6 @@
 // The exactly-once protocol (protocol.md in hookonce's guides), for once() and applyOnce() alike.
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
-import { setImmediate } from "node:timers/promises";
-import { hasCode } from "./guard.mjs";
+import { hasCode, letSocketClose } from "./guard.mjs";
 import { slotsOf, takeSlot } from "./slots.mjs";
 /** @import { Guard } from "./guard.mjs" */
 
@@ -358,9 +357,7 @@ class Attempt {
         finished = true;
       } catch (error) {
         failure = { error };
-        // postgres.js 3 fails a statement before it notices that its socket has closed, which takes up to a whole turn
-        // of the event loop. A ROLLBACK in between would crash the process, or block that connection for good.
-        if (dialect === "postgres") yield setImmediate().then(() => setImmediate());
+        if (dialect === "postgres") yield letSocketClose();
         // The library has given up, as after a lost connection. It would send its ROLLBACK to that connection's next user.
         if (ended) yield new Promise(() => {});
         throw error;

@@ -29,6 +29,7 @@ async function cuttingProxy(text, ending) {
 const run = (tx, text) => (tx.unsafe ? tx.unsafe(text) : tx.execute(text));
 const nested = (tx, work) => (tx.savepoint ? tx.savepoint(work) : tx.transaction(work));
 const select = (tx) => run(tx, "SELECT 'here'");
+const cursor = (tx, callback) => (tx.session?.client ?? tx)`SELECT 'here'`.cursor(callback);
 const caught = (tx) => select(tx).catch(() => {});
 
 // Where the connection is lost: the text at which the proxy cuts, and the rest of the work.
@@ -38,6 +39,9 @@ const PLACES = {
   "work that catches the error": ["'here'", caught],
   "work that continues": ["'here'", (tx) => caught(tx).then(() => select(tx))],
   "a savepoint": ["savepoint", (tx) => nested(tx, select)],
+  "a savepoint whose error is caught": ["savepoint", (tx) => nested(tx, select).catch(() => {})],
+  "the rollback to a savepoint": ["rollback to", (tx) => nested(tx, (inner) => run(inner, "SELECT 1 / 0")).catch(() => {})],
+  "a cursor whose error is caught": ["'here'", (tx) => cursor(tx, () => {}).catch(() => select(tx))],
   "a nested transaction": ["'here'", (tx) => nested(tx, select)],
   "the statement before the commit": ["CLOSE", select],
 };
@@ -48,6 +52,15 @@ const CLIENTS = {
 };
 
 for (const [client, [module, wrap]] of Object.entries(CLIENTS)) {
+  test(`${client}: another service's lost connection may be caught`, async (context) => {
+    const sql = (await import(module)).default(process.env.APP_DATABASE);
+    context.after(() => sql.end());
+    const key = randomBytes(32).toString("hex");
+    const call = () => Promise.reject(new TypeError("fetch failed", { cause: { code: "ECONNRESET" } }));
+    const work = (tx) => assert.rejects(nested(tx, (inner) => cursor(inner, call)), /fetch failed/);
+    assert.equal((await once({ headers: { "hookonce-key": key } }, wrap(sql), work))["Hookonce-Applied"], key);
+  });
+
   for (const [place, [text, rest]] of Object.entries(PLACES)) {
     for (const ending of ["end", "resetAndDestroy"]) {
       test(`${client}: ${ending} during ${place}`, async (context) => {
