@@ -281,7 +281,9 @@ class WholeRequest(AnyRoute, SharedSite, unittest.TestCase):
         self.assertOnce("")
 
     def test_a_duplicate_that_commits_during_an_implicit_commit(self):
-        self.hooks("add_action('init', fn () => isset($_GET['slow']) && [$GLOBALS['wpdb']->query('DROP TABLE IF EXISTS absent'), pause('paused')]);")
+        """The slow request must stop at once. A rollback at its end would not undo what it has committed implicitly by then."""
+        commit = "$GLOBALS['wpdb']->query('DROP TABLE IF EXISTS absent')"
+        self.hooks("add_action('init', fn () => isset($_GET['slow']) && [%s, pause('paused'), insert('twice'), %s]);" % (commit, commit))
         with self.paused("paused", query="slow") as slow:
             self.assertEqual(self.send(), (201, KEY))
         self.assertEqual(slow.result(), (500, None))
