@@ -1,6 +1,7 @@
 """Guarantee 9: events that miss the handler or sink of earlier ones are a finding until they are recovered.
 The accounting test plays whole episodes; these are the changes that must raise nothing."""
 import re
+import time
 
 import health_case
 import hook
@@ -49,6 +50,7 @@ class Lapses(health_case.Case):
     @hook.slow
     def test_a_missed_forward(self):
         self.deliver(self.next_event())  # before there was a sink
+        time.sleep(1)  # a finding's --since has whole seconds
         self.forward()
         self.deliver(self.next_event())
         self.configure()
@@ -60,6 +62,10 @@ class Lapses(health_case.Case):
         self.assertEqual((finding["subject"], finding["event_type"], finding["count"]), ("crm", "order.paid", 1))
         self.assertEqual([f["code"] for f in self.monitor_findings()], ["forward_missing"])
         self.follow(finding)
+        first_event, = self.findings()
+        self.assertEqual((first_event["code"], first_event["severity"], first_event["count"]), ("forward_missing", "ok", 1))
+        self.assertLess(first_event["since"], finding["since"])
+        self.follow(first_event)
         self.assertEqual(self.codes(), [])
 
     @hook.slow
