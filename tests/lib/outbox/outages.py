@@ -5,6 +5,7 @@ a third one two minutes later. The first event forms a pair with each of the oth
 import math
 import subprocess
 import tempfile
+from time import sleep
 
 import hook
 from receiver import Handler, Route
@@ -15,6 +16,7 @@ VISIBLE_FAULTS = "refused", "503", "hanging"  # a probe sees these, whereas only
 FIRST_EVENTS = -5 * HOUR, -12 * MINUTE, -400, -90, -1
 GAPS = 2, 2 * MINUTE
 TIMEOUT, PROBE_TIMEOUT = 15, 10
+IDLE_SECONDS = 0.5  # more than two of a dispatcher's polls
 
 
 class Site:
@@ -124,6 +126,9 @@ class Outages:
             hook.wait_for(self.is_quiet, hook.PATIENCE, "a pause between the attempts")
             for site in self.sites:
                 site.repair()
+            # A process discards its last probe when it next finds nothing to send. A jump would skip that idle time, and the attempts
+            # after it would rely on a probe from before the repair.
+            sleep(IDLE_SECONDS)
         # In real time, a hanging request is recorded as failed before its turn ends.
         self.db.sql("UPDATE hookonce_queue SET available_at = available_at + interval '{0} s'"
                     " WHERE state = 'sending' AND available_at > now()".format(time - self.time))
