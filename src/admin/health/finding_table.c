@@ -165,5 +165,5 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_ALERTS_STALE] = {"alerts_stale", "stale", "alerts", REMEDY_ALERTS,
                               "check the cron job or timer that sends alerts"},
     [FINDING_ARCHIVE_OUTDATED] = {"archive_outdated", "outdated", "archive", REMEDY_DOCTOR,
-                                  "build the archive again, and upload its update"},
+                                  "upload the update of a newer archive"},
 };
