@@ -136,6 +136,8 @@ MUTANTS = {
          ["outbox/test_turns.py::Turns::test_late_routing_makes_no_claim_skip_a_message"]),
         ("turns: no probe precedes an attempt", [("src/outbox/queue/turns.sql", "options ? 'probes'", "false")],
          ["outbox/test_turn_schedule.py::Places::test_probe_restores_the_order_before_a_new_message"]),
+        ("turns: an attempt relies on an old probe", [("src/outbox/queue/turns.c", "t->probed_until = 0;", "t->series_until = 0;")],
+         ["turns/probe_is_kept_only_for_a_waiting_delivery"]),
         ("turns: failing retries never yield", [("src/outbox/queue/turns.sql", "now() + $ms", "now() - $ms")],
          ["outbox/test_turn_schedule.py::BadMessages::test_slow_failure_makes_retries_yield_in_the_next_process"]),
         ("turns: a retry starves", [("src/outbox/queue/turns.sql", "options ? 'backlog'", "false")],

@@ -106,11 +106,18 @@ bool turns_must_wait(const struct turns *t)
            t->decision == TURN_NEEDS_PROBE;
 }
 
-/* A probe stays good while the due deliveries cannot be claimed, as when their tenant is paused.
- * Otherwise a drain would go on probing for them. */
+/* A probe stays good only for deliveries that are already due. That includes those that cannot be
+ * claimed, as when their tenant is paused, or a drain would go on probing for them. */
+static bool has_use_for_probe(const struct turns *t)
+{
+    return t->decision == TURN_PROBING || t->decision == TURN_PROBED;
+}
+
 void turns_note_claim(struct turns *t, bool got)
 {
-    if (got || (t->decision != TURN_PROBING && t->decision != TURN_PROBED))
+    if (got)
+        t->decision = TURN_IDLE; /* no other delivery is known to be due */
+    if (!has_use_for_probe(t))
         t->probed_until = t->series_until = 0;
     if (got && t->busy_since == 0)
         t->busy_since = clock_ms();
@@ -125,8 +132,11 @@ void turns_note_probe(struct turns *t)
         t->decision = TURN_PROBING;
 }
 
+/* If nothing waits for a probe, the next claim may come seconds later, after the route's repair. */
 void turns_note_result(struct turns *t)
 {
+    if (!has_use_for_probe(t))
+        t->probed_until = 0;
     t->series_until = clock_ms() + SERIES_MS;
 }
 

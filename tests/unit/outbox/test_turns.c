@@ -1,5 +1,5 @@
 /* Guarantee 7: a killed attempt holds up a sink that takes turns only until just after its timeout.
- */
+ * And no attempt relies on a probe that ended long before it was due. */
 #include "common/clock.h"
 #include "outbox/queue/turns.h"
 
@@ -41,4 +41,26 @@ Test(turns, only_a_slow_claim_needs_a_renewal)
     cr_assert(turns_lease_suffices(&a));
     a.since = 4000;
     cr_assert_not(turns_lease_suffices(&a));
+}
+
+/* Returns whether a probe that follows such a claim still counts after its result. */
+static bool keeps_probe(enum turns_decision decision, bool got)
+{
+    struct turns t = {.decision = decision};
+
+    turns_note_claim(&t, got);
+    turns_note_probe(&t);
+    turns_note_result(&t);
+    return clock_left(t.probed_until) > 0;
+}
+
+Test(turns, probe_is_kept_only_for_a_waiting_delivery)
+{
+    cr_assert(keeps_probe(TURN_NEEDS_PROBE, false));
+    cr_assert(keeps_probe(TURN_PROBING, false));
+    cr_assert(keeps_probe(TURN_PROBED, false));
+    cr_assert_not(keeps_probe(TURN_PROBED, true));
+    cr_assert_not(keeps_probe(TURN_FREE, true));
+    cr_assert_not(keeps_probe(TURN_IDLE, false));
+    cr_assert_not(keeps_probe(TURN_TAKEN, false));
 }
