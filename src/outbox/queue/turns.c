@@ -106,8 +106,8 @@ bool turns_must_wait(const struct turns *t)
            t->decision == TURN_NEEDS_PROBE;
 }
 
-/* A probe stays good only for deliveries that are already due. That includes those that cannot be
- * claimed, as when their tenant is paused, or a drain would go on probing for them. */
+/* A probe stays good only while a delivery is due. That includes one that cannot be claimed, as
+ * when its tenant is paused, or a drain would go on probing for it. */
 static bool has_use_for_probe(const struct turns *t)
 {
     return t->decision == TURN_PROBING || t->decision == TURN_PROBED;
@@ -116,9 +116,11 @@ static bool has_use_for_probe(const struct turns *t)
 void turns_note_claim(struct turns *t, bool got)
 {
     if (got)
-        t->decision = TURN_IDLE; /* no other delivery is known to be due */
+        t->decision = TURN_IDLE;
     if (!has_use_for_probe(t))
         t->probed_until = t->series_until = 0;
+    else if (t->decision == TURN_PROBING && clock_left(t->probed_until) > 0)
+        turns_note_probe(t); /* a delivery now waits for it */
     if (got && t->busy_since == 0)
         t->busy_since = clock_ms();
     else if (!got && !turns_must_wait(t))
@@ -127,9 +129,9 @@ void turns_note_claim(struct turns *t, bool got)
 
 void turns_note_probe(struct turns *t)
 {
-    t->probed_until = clock_ms() + OWN_PROBE_MS;
     if (t->decision == TURN_NEEDS_PROBE)
         t->decision = TURN_PROBING;
+    t->probed_until = clock_ms() + (has_use_for_probe(t) ? OWN_PROBE_MS : TURNS_PROBE_WAIT_MS);
 }
 
 /* If nothing waits for a probe, the next claim may come seconds later, after the route's repair. */

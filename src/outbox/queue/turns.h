@@ -21,7 +21,7 @@
 /* What turns_decide (turns.sql) has found before a claim. */
 enum turns_decision {
     TURN_FREE,        /* no delivery awaits a sign; or the sink does not take turns */
-    TURN_IDLE,        /* nothing is due, or the sink is held */
+    TURN_IDLE,        /* nothing is due, or the sink is held; or the claim has got its delivery */
     TURN_PROBED,      /* the last probe is recent enough */
     TURN_TAKEN,       /* due deliveries wait for another attempt */
     TURN_PROBING,     /* they wait for a probe to end, or to be allowed */
@@ -57,7 +57,8 @@ void turns_read(struct turns *t, const struct conf_sink *sink, const struct db_r
 bool turns_must_wait(const struct turns *t) MUST_CHECK;
 /* Notes a claim, and whether it got a delivery. */
 void turns_note_claim(struct turns *t, bool got);
-/* Notes that this process has started a probe, or has tried to. */
+/* Notes that this process has started a probe, or has tried to. Unless a delivery waits for the
+ * probe, it counts only until its result is stored, and for at most TURNS_PROBE_WAIT_MS. */
 void turns_note_probe(struct turns *t);
 /* Notes that the result of an attempt or a probe has been stored. */
 void turns_note_result(struct turns *t);

@@ -1,5 +1,5 @@
 /* Guarantee 7: a killed attempt holds up a sink that takes turns only until just after its timeout.
- * And no attempt relies on a probe that ended long before it was due. */
+ * A probe that no delivery has waited for does not count for a later attempt. */
 #include "common/clock.h"
 #include "outbox/queue/turns.h"
 
@@ -63,4 +63,17 @@ Test(turns, probe_is_kept_only_for_a_waiting_delivery)
     cr_assert_not(keeps_probe(TURN_FREE, true));
     cr_assert_not(keeps_probe(TURN_IDLE, false));
     cr_assert_not(keeps_probe(TURN_TAKEN, false));
+}
+
+Test(turns, hanging_probe_is_kept_only_for_a_waiting_delivery)
+{
+    struct turns own = {.decision = TURN_IDLE}, other = {.decision = TURN_PROBING};
+
+    turns_note_probe(&own);
+    cr_assert_leq(clock_left(own.probed_until), TURNS_PROBE_WAIT_MS);
+    own.decision = TURN_PROBING;
+    turns_note_claim(&own, false);
+    cr_assert_gt(clock_left(own.probed_until), TURNS_PROBE_WAIT_MS);
+    turns_note_claim(&other, false);
+    cr_assert_eq(clock_left(other.probed_until), 0);
 }
