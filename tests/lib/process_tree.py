@@ -108,11 +108,19 @@ def has_home(pid, directory):
         return b"HOME=" + directory.encode() in f.read().split(b"\0")
 
 
+def leftovers(directory: str) -> list[int]:
+    """The servers' processes outside their sessions: PostgreSQL, its commands, and those that are exiting, which have no program."""
+    return [pid for pid in working_in(directory) if has_home(pid, directory) or os.path.basename(link(pid, "exe")) in ("postgres", "")]
+
+
 def clean_up(directory, leaders):
     """A server that its owner had no time to announce is recognized by its HOME."""
     kill_sessions({**leaders, **{pid: started for pid, (_, session, started) in processes().items()
                                  if pid == session and has_home(pid, directory) and not link(pid, "exe").endswith("/postgres")}})
-    kill_postgres(directory)
+    while pids := leftovers(directory):
+        kill_postgres(directory)
+        send(pids, signal.SIGKILL)
+        time.sleep(0.02)
     subprocess.run(["rm", "-rf", directory], check=True)
 
 

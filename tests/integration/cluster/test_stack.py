@@ -52,6 +52,14 @@ class RunCluster(unittest.TestCase):
     def test_frozen_leader_wakes_while_the_others_are_down(self):
         self.assertIn("refuses to lead", self.assert_nothing_lost(20, "--sites", "5", "--rate", "5", "--events", "10", "freeze-kill"))
 
+    def test_command_that_outlives_its_session_leader(self):
+        """Like a command that a killed server has started. The visitor stands for a user's shell."""
+        tree = process_tree.ProcessTree()
+        tree.start(["setsid", "--wait", "sh", "-c", "sleep 60 &"]).wait()
+        visitor = self.enterContext(subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=tree.dir))
+        tree.close()
+        self.assertEqual(process_tree.working_in(tree.dir), [visitor.pid])
+
     def test_interrupted(self):
         tool, directory = self.start()
         hook.wait_for(lambda: process_tree.postgres_below(directory), hook.PATIENCE)
