@@ -3,6 +3,7 @@ import collections
 import contextlib
 import faulthandler
 import fcntl
+import gc
 import glob
 import os
 import pathlib
@@ -235,6 +236,14 @@ def cluster(base_cluster, pytestconfig):
     if cluster_state() != pytestconfig.new_cluster_state:
         pytestconfig.new_cluster_state = None
         remove_cluster()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def short_garbage_collections():
+    """Garbage collection pauses the threads of all proxies and routes. Scanning all of pytest's test items can take over a second
+    on a busy machine, so that hookonce's time limits expire. Freezing the existing objects limits the scan to this file's new ones."""
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture(scope="module", autouse=True)

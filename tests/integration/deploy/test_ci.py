@@ -1,4 +1,5 @@
-"""GitHub's workflows run the steps that .ci/run has, and there no test passes by not running."""
+"""GitHub's workflows run the steps that .ci/run has, and there no test passes by not running. Garbage collections stay short."""
+import gc
 import os
 import pathlib
 import re
@@ -41,3 +42,10 @@ class NotRunning(unittest.TestCase):
         with unittest.mock.patch.dict(os.environ, CI="true"):
             self.assertIsNone(skips.error("run make test-boot"))
             self.assertIn("does not allow", skips.error("run make test-boot", is_guard=True))
+
+
+class Pauses(unittest.TestCase):
+    def test_the_garbage_collector_skips_the_test_classes(self) -> None:
+        new = []
+        visited = set(map(id, gc.get_objects()))
+        self.assertEqual((id(Pauses) in visited, id(new) in visited), (False, True))
