@@ -432,6 +432,7 @@ class OnMariaDB(WithInnoDB):
         with ThreadPoolExecutor() as threads, self.store.connect("app") as connection, connection.cursor() as cursor:
             for sql in "BEGIN", "INSERT INTO scratch VALUES (0)" + ", (0)" * 99, "UPDATE customers SET id = id":
                 cursor.execute(sql)
+            cursor.execute("DO 0")  # the process list may show a statement even after its response
             response = threads.submit(self.post)
             hook.wait_for(lambda: self.store.sql("SELECT 1 FROM information_schema.processlist WHERE info LIKE 'UPDATE customers%'"), what="the work")
             cursor.execute("INSERT INTO %s (id, created_at) VALUES ('%s', NOW()); COMMIT" % (self.stack.marks, KEY))
