@@ -1,5 +1,5 @@
 /* findings.h: the list of problems, which health.h computes and every view only renders.
- * "Add a finding" in src/doc/dev/contributing.md lists what a new code needs. Times are in seconds
+ * "Add a finding" in src/contributing.md lists what a new code needs. Times are in seconds
  * since 1970; 0 is unknown. */
 #ifndef HOOKONCE_ADMIN_FINDINGS_H
 #define HOOKONCE_ADMIN_FINDINGS_H

@@ -1,5 +1,5 @@
 /* forward_key.h: the key of a forward, its signature and its confirmation
- * (src/doc/reference/protocol.md). hookonce sends the key in Hookonce-Key. The application stores
+ * (src/sdk/protocol.md). hookonce sends the key in Hookonce-Key. The application stores
  * it in the transaction of the effect, and confirms the commit by echoing it in Hookonce-Applied. A
  * command prints that header as a line of its standard output. */
 #ifndef HOOKONCE_FORWARD_KEY_H

@@ -1,5 +1,5 @@
 /* sdk_report.h: what an application's library says about itself in the response header
- * Hookonce-Library (src/doc/reference/protocol.md). Owns nothing. */
+ * Hookonce-Library (src/sdk/protocol.md). Owns nothing. */
 #ifndef HOOKONCE_SDK_REPORT_H
 #define HOOKONCE_SDK_REPORT_H
 

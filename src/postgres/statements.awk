@@ -1,4 +1,4 @@
-# Turns a .sql file into C, and its named parameters into positions. src/doc/dev/contributing.md describes the format.
+# Turns a .sql file into C, and its named parameters into positions. src/contributing.md describes the format.
 #
 #   awk -f statements.awk -v out=DIR src/PART/X.sql   writes the strings to DIR/PART/X.sql.c, their declarations and
 #                                                     the structs of their parameters to .h, and rules for make to .d

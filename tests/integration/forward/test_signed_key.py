@@ -1,4 +1,4 @@
-"""Guarantee 5 for an application's marks: Hookonce-Signature, verified as src/doc/reference/protocol.md specifies."""
+"""Guarantee 5 for an application's marks: Hookonce-Signature, verified as src/sdk/protocol.md specifies."""
 import os
 
 import hook

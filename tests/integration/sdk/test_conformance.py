@@ -1,4 +1,4 @@
-"""Guarantees 1 and 2 for every library: each adapter follows src/doc/reference/protocol.md, in an application on a real database.
+"""Guarantees 1 and 2 for every library: each adapter follows src/sdk/protocol.md, in an application on a real database.
 
 Each tests/lib/apps/sdk_LANGUAGE.py lists its ADAPTERS, and each gets a class LANGUAGE_Adapter_Database here. After make sdk:
 

@@ -1,4 +1,4 @@
-"""An application's route that follows src/doc/reference/protocol.md, written from that page alone, and the ways to get it wrong."""
+"""An application's route that follows src/sdk/protocol.md, written from that page alone, and the ways to get it wrong."""
 import hashlib
 import hmac
 import json

@@ -1,4 +1,4 @@
-"""The behaviours of src/doc/reference/protocol.md: ordinary code leaves the same rows inside once() as outside, or the attempt fails.
+"""The behaviours of src/sdk/protocol.md: ordinary code leaves the same rows inside once() as outside, or the attempt fails.
 
 A scenario is a list of steps. The application finds these members in the event's data.object:
 

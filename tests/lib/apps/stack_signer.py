@@ -1,4 +1,4 @@
-"""Signs a forward as src/doc/reference/protocol.md specifies, independently of hookonce and of the libraries."""
+"""Signs a forward as src/sdk/protocol.md specifies, independently of hookonce and of the libraries."""
 import hashlib
 import hmac
 import time

@@ -1,4 +1,4 @@
-"""The simultaneous events of src/doc/reference/protocol.md: two events share a row, or an attempt hangs.
+"""The simultaneous events of src/sdk/protocol.md: two events share a row, or an attempt hangs.
 
 The events bring their work as the steps of stack_behaviours.py. The first one stalls. The second runs until it has ended or
 waits for a lock, and then the first continues. SQLite has one writer, so its events never overlap.

@@ -8,6 +8,10 @@ import hook
 
 DIRECTORY = pathlib.Path(hook.ROOT, "src/doc")
 PAGES = sorted(page for page in DIRECTORY.resolve().rglob("*.md") if "examples" not in page.parts)
+# The pages that stand beside the code, and are not installed as guides.
+ELSEWHERE = {name: pathlib.Path(hook.ROOT, file).resolve() for name, file in {
+    "README": "README.md", "architecture": "src/architecture.md", "contributing": "src/contributing.md", "testing": "tests/README.md",
+    "protocol": "src/sdk/protocol.md", "node-middleware": "src/sdk/node/middleware.md"}.items()}
 FENCED = re.compile(r"^```\w*\n(.*?)^```$", re.M | re.S)
 GENERATED = re.compile(r"(<!-- generated: providers -->\n).*?(?=<!-- end -->)", re.S)
 EVIDENCE = {"program": "Deliveries from the real program",
@@ -17,8 +21,8 @@ EVIDENCE = {"program": "Deliveries from the real program",
 
 def path(guide):
     """The file of a guide, whose name is unique among the directories. README is the project's, not the index."""
-    if guide == "README":
-        return pathlib.Path(hook.ROOT, "README.md").resolve()
+    if guide in ELSEWHERE:
+        return ELSEWHERE[guide]
     (found,) = (page for page in PAGES if page.stem == guide)
     return found
 
