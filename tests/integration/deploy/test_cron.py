@@ -148,7 +148,7 @@ class WebFiles(unittest.TestCase):
         self.responder.write_text(self.FROM_1_6_0)
         self.assertIn("now passes the header Authorization on", self.cron())
         repaired = self.responder.read_text()
-        self.assertIn(guides.blocks("shared-hosting", "Sites with rewrite rules")[0], repaired)
+        self.assertIn(guides.blocks("archive", "The site's rewrite rules")[0], repaired)
         self.assertEqual(self.responder.stat().st_mode & 0o777, 0o644)
         for text in repaired, re.sub(r".*mod_setenvif.*\n.*\n.*\n", "", repaired), self.FROM_1_6_0 + "# mine\n", "":
             self.responder.write_text(text)
@@ -352,7 +352,7 @@ class Account(Uploaded):
         self.cron()
         self.assertEqual(get(self.web.port, "/cgi-bin/site/a/").status, 301)
         own = self.root / "cgi-bin/.htaccess"
-        self.assertIn(guides.blocks("shared-hosting", "Sites with rewrite rules")[0], own.read_text())
+        self.assertIn(guides.blocks("archive", "The site's rewrite rules")[0], own.read_text())
         own.write_text("# mine\n")
         self.cron()
         self.assertEqual(own.read_text(), "# mine\n")
@@ -363,8 +363,8 @@ class Account(Uploaded):
         shutil.chown(self.home / "hookonce.log", "www-data")
         self.cron()
         self.assertNotEqual(self.statuses(self.login()), [200])
-        (self.root / "cgi-bin/.htaccess").write_text(guides.blocks("shared-hosting", "Sites with rewrite rules")[0])
-        self.htaccess.write_text(self.htaccess.read_text() + guides.blocks("archive", "The site's rewrite rules")[0])
+        (self.root / "cgi-bin/.htaccess").write_text(guides.blocks("archive", "The site's rewrite rules")[0])
+        self.htaccess.write_text(self.htaccess.read_text() + guides.blocks("archive", "The site's rewrite rules")[1])
         self.assertEqual(self.statuses(None, self.login()), [401, 200])
         self.assertEqual(hook.deliver(self.web.port, hook.paid("evt_1"), path="/cgi-bin/hookonce.fcgi/webhooks/stripe").status, 200)
         (self.root / ".htaccess").write_text(TO_HTTPS)

@@ -243,9 +243,9 @@ class SharedHosting(unittest.TestCase):
         self.wait_until_sent(2, self.job)
         self.assertEqual(self.stripe_sends("evt_3", REHEARSAL), (200, None))
         self.wait_until_sent(3)
-        return section
 
-    def switch_to_live_mode(self, section):
+    def switch_to_live_mode(self):
+        section = Section("shared-hosting", "switch-to-live-mode")
         self.cron(section.blocks("sh")[0])
         replace(self.script, REHEARSAL, LIVE)
         fill_in(self.conf, section.blocks("ini")[0].replace("whsec_...", LIVE))
@@ -257,7 +257,8 @@ class SharedHosting(unittest.TestCase):
         self.endpoint = Section("shared-hosting", "get-a-signing-secret").find("`(https://.*?)`")
         self.forward_to_your_site()
         self.install()
-        self.switch_to_live_mode(self.send_an_event().follow("switch to live mode"))
+        self.send_an_event()
+        self.switch_to_live_mode()
         self.assertEqual(self.stripe_sends("evt_4", LIVE), (200, None))
         self.wait_until_sent(4)
         self.assertEqual(self.cron(self.job), "")

@@ -113,7 +113,7 @@ class Copies(Case):
 
 
 class Guide(Case):
-    """Follows stripe-versions.md."""
+    """Follows "Change Stripe's API version" in providers.md."""
 
     def setUp(self) -> None:
         super().setUp()
@@ -147,7 +147,7 @@ class Guide(Case):
 
     @hook.slow
     def test_forward(self) -> None:
-        section, listing, cleanup = guides.blocks("stripe-versions", "For a forward: add an endpoint")
+        section, listing, cleanup = guides.blocks("providers", "For a forward: add an endpoint")
         url = self.start_route()
         new_endpoint = self.with_secret(section).replace("http://127.0.0.1:3000", url)
         self.write_conf(hook.ENDPOINT, "forward = %s/stripe\nconcurrency = 1" % url, new_endpoint)
@@ -171,7 +171,7 @@ class Guide(Case):
 
     @hook.long
     def test_handlers(self) -> None:
-        secret, dismissal = guides.blocks("stripe-versions", "For handlers: keep one endpoint")
+        secret, dismissal = guides.blocks("providers", "For handlers: keep one endpoint")
         self.bind_handler()
         self.write_conf(hook.ENDPOINT, self.with_secret(secret))
         self.send_both(["evt_1", "evt_2"], QUERY_STRING="version=2025-03-31")
@@ -183,7 +183,7 @@ class Guide(Case):
 
     @hook.long
     def test_ignored_events(self) -> None:
-        listing, applying = guides.blocks("stripe-versions", "If your route has ignored events")[0].splitlines()
+        listing, applying = guides.blocks("providers", "If your route has ignored events")[0].splitlines()
         route = receiver.Route()
         self.addCleanup(route.close)
         self.write_conf(hook.ENDPOINT, "secret = " + NEW_SECRET, "forward = " + route.url)
