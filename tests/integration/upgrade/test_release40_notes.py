@@ -1,4 +1,4 @@
-"""The searches and repairs of "From 1.2.0" in releases/1.3.0.md, on what the programs of 1.2.0 have stored."""
+"""The searches and repairs of "From 1.2.0" in older-upgrades.md, on what the programs of 1.2.0 have stored."""
 import datetime
 import json
 import shlex
@@ -47,7 +47,7 @@ class Notes(Forward):
 
     def block(self, index, examples):
         """A block of the guide, with the reader's values in place of its examples."""
-        text = guides.blocks("1.3.0", self.heading)[index]
+        text = guides.blocks("older-upgrades", self.heading)[index]
         for example, value in examples.items():
             self.assertIn(example, text)
             text = text.replace(example, value)
