@@ -1,4 +1,5 @@
 """The steps of "Keep your route's URL", and the rules that setup prints, on Debian's web servers."""
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import guides
@@ -145,4 +146,11 @@ class Lighttpd(Rules, kept_url.Lighttpd, hook.Case):
 
 @hook.slow
 class Nginx(Rules, kept_url.Nginx, hook.Case):
-    pass
+    def test_the_plain_rule_for_a_forward_to_loopback(self):
+        url, setup = re.search(r"(?s)`(url = .*?)`.*?`sudo (.*?)`", guides.read("rule-and-front").replace("https://example.org", SITE)).groups()
+        self.web.run("hookonce setup --yes %s --provider stripe --endpoint billing --secret file:secret --forward http://127.0.0.1:8080/stripe" % self.options)
+        self.web.run("cat >>/etc/hookonce.conf", text=url + "\n")
+        self.set_rule(self.run_setup(setup.replace("--start", self.options)))
+        self.start_responder()
+        self.assertRegex(self.web.run("hookonce doctor %s/stripe" % SITE, None), "ok +rule +active")
+        self.assertTaken("evt_1", "/stripe")
