@@ -128,8 +128,8 @@ class Boot(unittest.TestCase):
         self.host.run("sudo systemctl disable --now caddy; sudo cp lighttpd.conf /etc/lighttpd")  # frees port 80 for the next checks
 
     def start_over(self):
-        with contextlib.closing(first_hour.Reader(self.host)) as reader:
-            reader.section("uninstall", "Uninstall")
+        web_server, with_systemd, _, data = guides.blocks("install", "Uninstall")
+        self.host.run("cd hookonce\n" + web_server + with_systemd + data)
         self.assertEqual(self.host.run("sudo find /etc /usr/local /var/lib -name 'hookonce*' -not -path '/var/lib/systemd/*'"), "")
         self.host.run("cd hookonce; sudo make install")
 

@@ -1,4 +1,4 @@
-"""make test-boot, without systemd: the README's commands book a payment, cron retries a forward after a reboot,
+"""make test-boot, without systemd: the README's commands forward an event, cron retries a forward after a reboot,
 and the manual way works as printed."""
 import contextlib
 import os
@@ -12,7 +12,6 @@ import guides
 import hook
 from container import SysvinitContainer
 
-ANSWERS = (("Provider", ""), ("URL path", ""), ("Web server", ""), ("Database", ""), ("secret", hook.SECRET))
 LEDGER = "cd /; sudo -u postgres psql -At billing -c 'SELECT count(*) FROM ledger_entries'"
 APPLICATION = """
 import http.server
@@ -37,31 +36,39 @@ class Boot(unittest.TestCase):
         self.host.run("sudo chown -R me /srv/hookonce.git; sudo apt-get install -y --no-install-recommends git make %s\n"
                       "git clone file:///srv/hookonce.git" % installed)
 
+    @contextlib.contextmanager
+    def application(self):
+        with subprocess.Popen(["nsenter", "--target", self.host.init, "--net", sys.executable, "-c", APPLICATION], stdout=subprocess.PIPE, text=True) as app:
+            try:
+                yield app
+            finally:
+                app.terminate()
+
+    def await_delivery(self, event_id):
+        hook.wait_for(lambda: "delivered" in self.host.run("sleep 1; sudo hookonce show " + event_id, code=None), 300, "the forward of " + event_id)
+
     def follow_the_readme(self, server):
         """Returns the dashboard's credentials."""
-        commands, shown, _ = guides.blocks("README", "Install on a server")
-        self.assertLessEqual(len(re.findall(r"\n|&&|;", commands)), 5)
-        *build, setup, trigger = commands.splitlines()
-        self.host.run("cd hookonce\n" + "\n".join(build))
-        said = self.host.converse(setup, ANSWERS)
+        build, _, setup, trigger, *_ = guides.blocks("README", "Install on a server")
+        self.assertLessEqual(len(re.findall(r"\n|&&|;", build + setup + trigger)), 5)
+        with self.application(), contextlib.closing(first_hour.Reader(self.host)) as reader:
+            said = reader.readme(first_hour.SHOP, hook.SECRET)
+            self.host.run("sudo hookonce trigger --id evt_1 stripe invoice.paid")
+            self.await_delivery("evt_1")
         self.assertIn("none) [%s]" % server, said)
         self.assertNotIn("none running", said)
         self.host.run(re.search("syslog, which is not running: (.*)", said)[1] + " -y; logger --socket-errors=on test")
-        self.assertEqual(self.host.run(trigger), shown)
-        self.assertEqual(self.host.run(LEDGER), "1\n")
-        return "%s:%s" % re.search(r"login (\w+) with the password (\w+)", said).groups()
+        hook.wait_for(lambda: self.host.run(LEDGER) == "1\n", 120, "the payment")
+        return reader.login
 
     def check_retry_after_reboot(self, login):
         """Between the reboot and the retry there is no delivery, after which the responder could send the forward."""
-        self.host.run("sudo hookonce setup --yes --forward http://127.0.0.1:3000/stripe; sudo service hookonce reload\n"
-                      "sudo hookonce trigger --id evt_2 stripe checkout.session.completed")
+        self.host.run("sudo hookonce trigger --id evt_2 stripe checkout.session.completed")
         hook.wait_for(lambda: "Failed to connect" in self.host.run("sudo hookonce show evt_2"), 120, "the failed forward")
         self.host.reboot()
-        with subprocess.Popen(["nsenter", "--target", self.host.init, "--net", sys.executable, "-c", APPLICATION], stdout=subprocess.PIPE, text=True) as app:
-            try:
-                hook.wait_for(lambda: "delivered" in self.host.run("sleep 1; sudo hookonce show evt_2", code=None), 300, "cron's retry")
-            finally:
-                app.terminate()
+        with self.application() as app:
+            self.await_delivery("evt_2")
+            app.terminate()
             self.assertEqual(app.stdout.read().count('"cs_evt_2"'), 1)
         self.assertIn("accepted", self.host.run("sudo hookonce trigger --id evt_3 stripe invoice.paid"))
         self.assertEqual(self.host.curl("/hooks/")[0], 401)
@@ -87,8 +94,8 @@ class Boot(unittest.TestCase):
         hook.wait_for(lambda: "FAILED" not in self.host.run("sudo hookonce doctor", code=None), 120, "the recovery")
 
     def uninstall(self):
-        _, without_systemd, data = guides.blocks("uninstall", "Uninstall")
-        self.host.run("cd hookonce\n" + without_systemd + data)
+        web_server, _, without_systemd, data = guides.blocks("install", "Uninstall")
+        self.host.run("cd hookonce\n" + web_server + without_systemd + data)
         self.assertEqual(self.host.run("sudo find /etc /usr/local /var/lib -name '*hookonce*'; sudo ls /run/hookonce; pidof multiwatch || true"), "")
 
     def set_up_manually(self):

@@ -13,8 +13,23 @@ import hook
 import private_server
 import walkthrough
 
-README = "README", "Install on a server"
-PROMPTS = "Provider", "URL path", "Web server", "Database"
+# An application behind nginx, as Certbot leaves it. The reader's line goes in place of %s.
+NGINX_SITE = """
+server {
+    listen 80;
+    server_name localhost;
+    return 301 https://$host$request_uri;
+}
+server {
+    listen 443 ssl;
+    server_name localhost;
+    ssl_certificate /etc/localhost.pem;
+    ssl_certificate_key /etc/localhost.pem.key;
+    %s
+    location / { return 404; }
+    location /webhooks/ { proxy_pass http://127.0.0.1:3000; }
+}
+"""
 # Without sudo, hookonce runs as a user who cannot read the configuration.
 UNPRIVILEGED = 'hookonce() { setpriv --reuid nobody --regid nogroup --clear-groups hookonce "$@"; }\n'
 
@@ -39,7 +54,7 @@ class FirstDay(unittest.TestCase):
     def setUp(self):
         self.host = private_server.PrivateServer()
         self.addCleanup(self.host.remove)
-        self.reader = first_hour.Reader(self.host)
+        self.reader = first_hour.Reader(self.host, path=first_hour.PATH)
         self.addCleanup(self.reader.close)
         self.type(UNPRIVILEGED)
 
@@ -66,23 +81,32 @@ class FirstDay(unittest.TestCase):
     def deliver(self, event_id, secret):
         """As Stripe does. Returns the status and the body."""
         body = hook.event(event_id, "checkout.session.completed", {"id": "cs_" + event_id, "amount_total": 4200})
-        return self.host.curl("/webhooks/stripe", "-H", "Stripe-Signature: " + hook.sign(body, secret), "-H", "Content-Type: application/json",
+        return self.host.curl(first_hour.PATH, "-H", "Stripe-Signature: " + hook.sign(body, secret), "-H", "Content-Type: application/json",
                               "--data-binary", body)
 
     def await_port(self, port):
         hook.wait_for(lambda: self.reader.terminal.type("true 3<>/dev/tcp/127.0.0.1/%d\n" % port)[0], 60, "port %d" % port)
 
+    def start_shop(self):
+        """Returns its secret. The terminal stays in the source's directory."""
+        self.type("make install")
+        self.reader.section("install", "Start an application")
+        self.await_port(3000)
+        return self.type("cat secret; cd ~/hookonce; make uninstall >/dev/null").strip()
+
+    def restart_shop(self, secret):
+        """The shop gets the secret as it got the first one."""
+        self.type("cd ~/shop; kill $!; wait $! || true; echo %s >secret" % secret)
+        self.type("".join(guides.blocks("install", "Start an application")[0].splitlines(True)[-2:]))
+        self.await_port(3000)
+
     def follow_the_readme(self):
         """Returns the secret that setup was given."""
-        commands, shown, _ = guides.blocks(*README)  # forward() runs the last, as the guide has it
-        *install, setup, trigger = commands.splitlines()
-        self.type("\n".join(install))
-        secret, = quoted(*README, r".*whsec_.*")
-        secret = self.type(secret).strip() if secret.startswith("echo ") else secret
-        self.assertNotIn("pg_dump", self.host.converse(setup, (*((prompt, "") for prompt in PROMPTS), ("secret", secret))))
-        self.type(trigger, shown)
-        self.assertEqual(self.query("SELECT count(*) FROM ledger_entries"), ["1"])
-        self.enter_sql(*quoted(*README, r"sudo .* psql .*"), *guides.blocks("README", "Or handle it in SQL"))
+        secret = self.start_shop()
+        self.assertNotIn("pg_dump", self.reader.readme(first_hour.SHOP, secret))
+        self.type("sudo hookonce trigger stripe invoice.paid")
+        hook.wait_for(lambda: self.query("SELECT count(*) FROM ledger_entries") == ["1"], 120, "the payment")
+        self.enter_sql("sudo -u postgres psql billing", *guides.blocks("README", "Or handle it in SQL"))
         return secret
 
     def write_a_handler(self):
@@ -94,15 +118,14 @@ class FirstDay(unittest.TestCase):
                 self.assertEqual(guides.missing_lines(step.shown, self.type(step.code)), [])
 
     def forward(self):
-        """Returns the example shop's secret."""
-        self.reader.section("install", "Start an application")
-        self.await_port(3000)
-        secret = self.type("cat secret").strip()
-        self.edit_secret("forwarding", "Forward to a route", secret)
+        """Returns the example shop's new secret."""
+        secret = "whsec_" + secrets.token_hex(16)
+        self.restart_shop(secret)
         for step in walkthrough.steps("forwarding"):
             self.reader.follow(step)
             if "hookonce setup" in step.code:
                 let_responders_reload()
+        self.reader.section("forward-recipes", "Develop locally")
         printed = self.type_quoted("forwarding", "When the route fails", r"sudo hookonce (causes|forward .*)")
         self.assertRegex(printed, "(?s)forward billing is paused.*forward billing is resumed")
         return secret
@@ -120,11 +143,8 @@ class FirstDay(unittest.TestCase):
         self.await_port(25)
 
     def connect_the_provider(self, secret):
-        """The shop gets the secret as it got the first one, and is started again."""
-        self.edit_secret("production", "Connect the provider", secret)
-        self.type("kill %%1; wait %%1 || true; echo %s >secret" % secret)
-        self.type("".join(guides.blocks("install", "Start an application")[0].splitlines(True)[-2:]))
-        self.await_port(3000)
+        self.edit_secret("production", "Register a new webhook", secret)
+        self.restart_shop(secret)
         let_responders_reload()
         self.type_quoted("production", "Connect the provider", r"sudo hookonce .*")
         self.type_quoted("production", "Switch from test mode to live mode", r"sudo hookonce .*")
@@ -167,11 +187,30 @@ class FirstDay(unittest.TestCase):
         self.assertEqual(self.query("SELECT session_id FROM checkouts WHERE session_id ~ 'live|rehearsal'"), ["cs_evt_live"])
         self.assertEqual(self.query("SELECT count(*) FROM hookonce_receipts WHERE event_id = 'evt_rehearsal'"), ["0"])
 
+    def test_a_route_behind_nginx(self):
+        """The route has the path that setup would choose. The README and one guide lead to production, and no command fails."""
+        secret, site = self.start_shop(), self.host.path("/etc/nginx/sites-available/default")
+        self.host.create_certificate()
+        site.write_text(NGINX_SITE % "")
+        self.host.run("ln -sf ../sites-available/default /etc/nginx/sites-enabled; update-rc.d nginx enable; service nginx start")
+        site.write_text(NGINX_SITE % guides.blocks("README", "Install on a server")[1])
+        self.reader.readme(first_hour.ROUTE.replace("example.org", "localhost"), secret)
+        self.start_mail_relay()
+        for step in walkthrough.steps("production"):
+            self.reader.follow(step)
+        self.assertIn("evt_sample", self.type("curl -sSf -u %s https://localhost/hookonce/dashboard/events" % self.reader.login))
+
+    def test_install_and_uninstall(self):
+        self.reader.install("From source", *first_hour.ENDPOINT)
+        web_server, _, without_systemd, data = guides.blocks("install", "Uninstall")
+        self.type("cd ~/hookonce\n" + web_server + without_systemd + data)
+        self.assertEqual(self.host.run("find /etc /usr/local/bin /var/lib -maxdepth 3 -name hookonce -o -name '*hookonce.*'"), "")
+
     def test_the_installation_guide_continues_the_readme(self):
         """Its setup finds the database and the endpoint, and says so instead of what the guide shows."""
         self.follow_the_readme()
-        self.reader.section("install", "Start an application")
-        self.assertRegex(self.type(guides.blocks("install", "Run setup")[0]), "created +the forward of the endpoint billing")
+        self.restart_shop("whsec_" + secrets.token_hex(16))
+        self.assertIn("once = on for the endpoint billing", self.type(guides.blocks("install", "Run setup")[0]))
         let_responders_reload()
         self.reader.section("install", "Send an event")
 

@@ -205,13 +205,6 @@ class Tasks(GuideCase):
         self.assertShown("retention", "Data retention")
         self.assertEqual(self.db.count("webhook_inbox", "payload ? 'data'"), 1)
 
-    def test_the_readmes_forward(self):
-        section, _ = guides.blocks("README", "Forward it to your application")
-        self.write("hookonce.billing.secret", hook.SECRET)
-        self.env["HOOKONCE_CONF"] = self.write("conf", "database = env:DATABASE_URL\n" + section.replace("/etc", self.dir))
-        self.assertAnswer(self.cgi(customer("customer.updated", "evt_1"), path="/webhooks/stripe"), 200, "accepted")
-        self.assertEqual(self.db.sql("SELECT sink, state FROM hookonce_forwards"), [("billing", "waiting")])
-
     def test_rotate_a_secret(self):
         self.write("hookonce.billing.secret", "whsec_old")
         self.write("hookonce.billing.new", "whsec_new")

@@ -34,12 +34,14 @@ class Protocol(unittest.TestCase):
 
 
 class Readme(unittest.TestCase):
-    def test_its_php_is_from_the_script_that_the_tests_run(self):
-        _, call = guides.blocks("README", "Forward it to your application")
-        self.assertIn(call, guides.blocks("shared-hosting", "Forward to your site")[0])
+    def test_its_route_is_the_server_that_the_tests_run(self):
+        server, = guides.blocks("README", "Apply each event exactly once")
+        self.assertEqual(server.replace("/webhooks/stripe", "/stripe"), guides.blocks("node", "Call once()")[0])
 
-    def test_its_installation_ends_with_the_forward_that_the_tests_add(self):
-        self.assertEqual(guides.blocks("README", "Install on a server")[-1], guides.blocks("forwarding", "Forward to a route")[0])
+    def test_the_next_guides_use_the_path_of_its_endpoint(self):
+        path, = re.findall(r"--path (\S+)", guides.read("README"))
+        self.assertEqual(re.findall(r"--path (\S+)", guides.read("install")), [path])
+        self.assertEqual(set(re.findall(r"https://example.org([\w/]+)", guides.read("production"))), {path, "/hookonce/dashboard/"})
 
     def test_its_speeds_are_those_of_the_benchmarks(self):
         def numbers(text):

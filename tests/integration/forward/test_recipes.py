@@ -1,4 +1,4 @@
-"""The recipes of forwarding.md and forward-recipes.md, run as printed."""
+"""The recipes of forward-recipes.md, run as printed."""
 import json
 import os
 import pathlib
@@ -85,7 +85,7 @@ class Recipes(Forward):
         self.assertEqual(tags.read_text(), tag + "\n")
 
     def test_local_development(self):
-        commands = guides.blocks("forwarding", "Develop locally")[0].replace("sudo ", "")
+        commands = guides.blocks("forward-recipes", "Develop locally")[0].replace("sudo ", "")
         self.write_conf(STRIPE)
         self.deliver(example_apps.checkout("5"), "ignored")
         self.shell(commands.replace(example_apps.GUIDE_URL, self.app.url) * 2)

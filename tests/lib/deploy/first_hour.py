@@ -8,16 +8,20 @@ import sys
 import hook
 import walkthrough
 
+# The README's endpoint, its reader's route, and the example shop's route.
+PATH, ROUTE, SHOP = "/hookonce/billing", "https://example.org/webhooks/stripe", "http://127.0.0.1:3000/stripe"
 HANDLER = "Install for handlers"
 ENDPOINT = "Start an application", "Run setup", "Send an event"
 SHARED_DATABASE = "Use hookonce_once in a shared database"
+LOGIN = r"login (\w+) with the password (\w+)"
 FORWARD_GUIDES = "forwarding", "forward-reference", "forward-recipes", "exactly-once", "marks"
 FORWARD_SETTINGS = ("timeout = ", "order = ", "once = ")
 
 
 class Reader:
-    def __init__(self, host, prefix="/usr/local"):
-        self.host, self.prefix = host, prefix
+    def __init__(self, host, prefix="/usr/local", path="/webhooks/stripe"):
+        """The reader writes this path for the guides' own. The default is that of setup."""
+        self.host, self.prefix, self.path = host, prefix, path
         self.terminal = walkthrough.Terminal(host.command("cd hookonce; exec bash"))
         self.login = None
 
@@ -27,6 +31,7 @@ class Reader:
     def follow(self, step):
         """Examples of application code, and sections for other endpoints, are only read."""
         step = step._replace(code=re.sub(r"(mail\.)?example\.org", "localhost", step.code).replace("/usr/local", self.prefix))
+        step = step._replace(code=step.code.replace(PATH, self.path))
         if step.language == "ini" and step.code.startswith(FORWARD_SETTINGS):
             self.edit("[endpoint billing]\n" + step.code)
         elif step.language == "ini" and step.code.startswith("[alerts]\n"):
@@ -36,7 +41,7 @@ class Reader:
             conf.write_text(step.code + conf.read_text())
             self.host.run("sudo hookonce config")
         elif step.language == "sh":
-            if login := re.search(r"login (\w+) with the password (\w+)", self.terminal.follow(step)):
+            if login := re.search(LOGIN, self.terminal.follow(step)):
                 self.login = "%s:%s" % login.groups()
 
     def section(self, guide, heading):
@@ -66,6 +71,17 @@ class Reader:
         fields = re.findall(r'name="(\w+)" value="([^"]*)"', form)
         return self.browse("do", "-H", "Origin: http://127.0.0.1",
                            *(arg for name, value in fields for arg in ("--data-urlencode", "%s=%s" % (name, html.unescape(value)))))
+
+    def readme(self, route, secret):
+        """Installs as the README says, except for its step for nginx. Returns what setup has printed."""
+        build, _, setup, trigger, show = (step for step in walkthrough.steps("README") if step.heading == "Install on a server")
+        self.follow(build)
+        said = self.host.converse(setup.code.replace(ROUTE, route).replace(PATH, self.path),
+                                  (("Provider", ""), ("Web server", ""), ("Database", ""), ("secret", secret)))
+        self.login = "%s:%s" % re.search(LOGIN, said).groups()
+        self.follow(trigger)
+        self.follow(show)
+        return said
 
     def install(self, *headings):
         for heading in headings:
@@ -105,7 +121,7 @@ class Reader:
             for step in walkthrough.steps(guide):
                 if step.heading != SHARED_DATABASE:
                     self.follow(step)
-        send = "sudo hookonce trigger --url https://example.org/webhooks/stripe --id evt_4 stripe checkout.session.completed\n"
+        send = "sudo hookonce trigger --url https://example.org/hookonce/billing --id evt_4 stripe checkout.session.completed\n"
         self.follow(walkthrough.Step("the last event", "sh", send * 2))
         look = "sqlite3 shop.sqlite 'SELECT session_id FROM orders' | grep -x cs_evt_4\nsudo hookonce causes\n"
         self.follow(walkthrough.Step("the last order", "sh", look, "cs_evt_4\nno problems found\n"))

@@ -71,9 +71,14 @@ class PrivateServer(Container):
         return ["nsenter", "--target", self.init, "--mount", "--net", "--ipc", "--pid", "env", "-i", "-C", self.env["HOME"],
                 *("%s=%s" % pair for pair in self.env.items()), "sh", "-ec", script]
 
-    def serve_https(self):
-        """Puts https://localhost in front of the web server, with a certificate that the server trusts."""
-        self.path("/etc/https.cfg").write_text(TLS_PROXY)
+    def create_certificate(self):
+        """For localhost, in /etc/localhost.pem. The server trusts it."""
         self.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=localhost"
                  " -addext subjectAltName=DNS:localhost -keyout /etc/localhost.pem.key -out /etc/localhost.pem\n"
-                 "cat /etc/localhost.pem >>/etc/ssl/certs/ca-certificates.crt; haproxy -D -n 100 -f /etc/https.cfg >/dev/null")
+                 "cat /etc/localhost.pem >>/etc/ssl/certs/ca-certificates.crt")
+
+    def serve_https(self):
+        """Puts https://localhost in front of the web server."""
+        self.create_certificate()
+        self.path("/etc/https.cfg").write_text(TLS_PROXY)
+        self.run("haproxy -D -n 100 -f /etc/https.cfg >/dev/null")
