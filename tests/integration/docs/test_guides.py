@@ -51,8 +51,11 @@ class Readme(unittest.TestCase):
 
 
 class Releases(unittest.TestCase):
-    def test_every_release_has_a_row(self):
-        self.assertCountEqual(re.findall(r"(?m)^\| \[([\d.]+)\]", guides.read("upgrading")), [page.stem for page in GUIDES if page.stem[0].isdigit()])
+    def test_every_release_has_a_row_and_its_steps(self):
+        current, previous, *older = re.findall(r"(?m)^\| \[?(\d+\.\d+\.\d+)", guides.read("upgrading"))
+        self.assertEqual([page.stem for page in GUIDES if page.stem[0].isdigit()], [current])
+        for guide, releases in (current, [previous]), ("older-upgrades", older):
+            self.assertEqual(re.findall(r"(?m)^## From ([\d.]+)$", guides.read(guide)), releases)
 
     def test_the_commits_are_those_that_the_upgrade_tests_build(self):
         listed = dict(re.findall(r"\| (\d+) \| `([0-9a-f]{8})` \|", guides.read("upgrading")))
