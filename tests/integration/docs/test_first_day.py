@@ -112,7 +112,7 @@ class FirstDay(unittest.TestCase):
     def write_a_handler(self):
         psql, = quoted("handlers", "Write a handler", r"sudo .* psql .*")
         for heading in "Write a handler", "Add your own effect to a payment":
-            self.enter_sql(psql, *guides.blocks("handlers", heading))
+            self.enter_sql(psql, guides.blocks("handlers", heading)[0])
         for step in walkthrough.steps("handlers"):
             if step.heading == "Test a handler":
                 self.assertEqual(guides.missing_lines(step.shown, self.type(step.code)), [])
