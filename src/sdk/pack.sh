@@ -13,12 +13,28 @@ version=$(./version.sh) licence=$(cd ../.. && pwd)/LICENSE
 sdk_root=$PWD work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
+# packaged_page FILE: prints a Markdown page for a package. A link out of the package would lead nowhere,
+# so it becomes the name of its target, and a last section says where that is.
+# shellcheck disable=SC2016
+packaged_page() {
+    sed -E -e 's|\[([^]]*)\]\(\.\./\.\./doc/([^)]*)\)|\1 (`guides/\2`)|g' \
+        -e 's|\[([^]]*)\]\(\.\./([^)]*)\)|\1 (`src/sdk/\2` in the source of hookonce)|g' "$1"
+    cat <<'END'
+
+## Where the guides are
+
+hookonce installs the directory `guides` in `/usr/local/share/doc/hookonce`, and its Debian package in
+`/usr/share/doc/hookonce`. On shared hosting it is `hookonce/guides`, and in the source it is `src/doc`.
+END
+}
+
 # stage DIRECTORY FILE...: copies files, with their relative paths, into a directory of the next archive.
 stage() {
     to=$work/$1
     shift
     for file in "$@"; do
         install -D -m 644 "$file" "$to/$file"
+        case $file in *.md) packaged_page "$file" >"$to/$file" ;; esac
     done
 }
 

@@ -14,7 +14,7 @@ standalone() {
 }
 
 npm_package() {
-    stage package package.json README.md ./*.mjs hookonce.d.mts webhook_marks.sql
+    stage package package.json ./*.md ./*.mjs hookonce.d.mts webhook_marks.sql
     install -m 644 "$licence" "$work/package/LICENSE"
     tar_of package | gzip -n
 }

@@ -1,4 +1,4 @@
-// The exactly-once protocol (protocol.md in hookonce's guides), for once() and applyOnce() alike.
+// The exactly-once protocol (src/sdk/protocol.md in hookonce's source), for once() and applyOnce() alike.
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { hasCode, letSocketClose } from "./guard.mjs";
 import { slotsOf, takeSlot } from "./slots.mjs";

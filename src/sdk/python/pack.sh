@@ -11,7 +11,7 @@ wheel_metadata() {
     sed -n 's/^description = "\(.*\)"$/Summary: \1/p; s/^requires-python = "\(.*\)"$/Requires-Python: \1/p
         s/^    "\(.* :: .*\)",$/Classifier: \1/p' pyproject.toml
     printf 'Description-Content-Type: text/markdown\n\n'
-    cat README.md
+    packaged_page README.md
 }
 
 # Lists each staged file with its digest, in unpadded base64url, and its size.

@@ -14,10 +14,11 @@ import unittest
 import guides
 import hook
 import npm
+import route_check
 import sdk_node
 import stack_apps
 from app_databases import MariaDB, PostgreSQL, SQLite
-from example_apps import GUIDE_URL, checkout, orders
+from example_apps import checkout, orders
 from forward_case import STRIPE, Forward
 from stack_case import ONCE, server, tearDownModule  # noqa: F401
 
@@ -56,9 +57,8 @@ class WithApplication(Forward):
 
     def check_route(self, url):
         """Runs the guide's command."""
-        command = guides.blocks("node", "Check the route")[0].replace(GUIDE_URL, url)
-        command = re.sub(r"--count '.*'", '--count "$COUNT"', command)
-        env = hook.environment(PATH=hook.BUILD + ":" + os.environ["PATH"], COUNT=self.store.command("SELECT count(*) FROM orders"), **SECRETS)
+        command = route_check.command(url, self.store.command("SELECT count(*) FROM orders"))
+        env = hook.environment(PATH=hook.BUILD + ":" + os.environ["PATH"], **SECRETS)
         return subprocess.run(["sh", "-ec", command], env=env, capture_output=True, text=True, timeout=hook.PATIENCE)
 
 
@@ -71,10 +71,16 @@ class Guide(WithApplication):
             self.project = shop.directory / "shop"
             self.project.mkdir()
             (self.project / "package.json").write_text("{}")
-            commands = guides.blocks("node", "Install the package")[0].replace("/usr/local/share/hookonce/sdk", str(sdk_node.TARBALL.parent))
+            commands, create_table = guides.blocks("node", "Install the package")
+            commands = commands.replace("/usr/local/share/hookonce/sdk", str(sdk_node.TARBALL.parent))
             env = hook.environment(HOME=str(shop.directory), npm_config_offline="true", npm_config_audit="false", npm_config_update_notifier="false")
             subprocess.run(["sh", "-ec", commands], cwd=self.project, env=env, check=True, timeout=hook.PATIENCE)
-            shop.database.sql(ORDERS + ";" + (self.project / "node_modules/hookonce/webhook_marks.sql").read_text())
+            shop.database.sql(ORDERS)
+            if kind is PostgreSQL:
+                subprocess.run(["sh", "-ec", create_table], cwd=self.project, env={**env, "DATABASE_URL": shop.database.url},
+                               check=True, timeout=hook.PATIENCE)
+            else:
+                shop.database.sql((self.project / "node_modules/hookonce/webhook_marks.sql").read_text())
             (self.project / "server.mjs").write_text(example.replace("3000", str(shop.port)).replace("shop.sqlite", shop.database.name))
             return [node, self.project / "server.mjs"]
         self.launch(kind, install, DATABASE_URL=server(kind).url)
@@ -87,7 +93,7 @@ class Guide(WithApplication):
         self.assertExample(PostgreSQL, guides.blocks("node", "Call once()")[0], "node")
 
     def test_sqlite_and_commonjs(self):
-        self.assertExample(SQLite, guides.blocks("node", "SQLite")[0], sdk_node.node())
+        self.assertExample(SQLite, guides.blocks("node-package", "SQLite")[0], sdk_node.node())
         for block in guides.blocks("node", "CommonJS and TypeScript")[:2]:
             (self.project / "check.cjs").write_text("(async () => { %s; console.log(typeof once); })();" % block)
             self.assertEqual(subprocess.check_output([sdk_node.node(), self.project / "check.cjs"], text=True), "function\n")

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hook
 import php_apps
+import route_check
 import stack_signer
 from app_databases import ALL, SQLite
 from example_apps import GUIDE_URL, checkout, orders
@@ -47,7 +48,7 @@ class Installed:
 
 
 class PdoGuide(Installed, php_apps.Pdo):
-    page = "php"
+    file = "shop.sqlite"
 
     def set_up(self):
         self.install_package(guide("php", "Install"))
@@ -57,7 +58,7 @@ class PdoGuide(Installed, php_apps.Pdo):
 
 
 class LaravelGuide(Installed, php_apps.Laravel):
-    page = "laravel"
+    file = "database/database.sqlite"
 
     def set_up(self):
         (self.directory / "database/migrations").mkdir(parents=True)
@@ -69,7 +70,7 @@ class LaravelGuide(Installed, php_apps.Laravel):
 
 
 class SymfonyGuide(Installed, php_apps.Php):
-    page, source = "symfony", "symfony_app.php"
+    file, source = "var/data.db", "symfony_app.php"
 
     def set_up(self):
         self.install_package(guide("php", "Install"))
@@ -92,7 +93,7 @@ class Guides(Forward):
         self.deliver(checkout("cs"))
         self.dispatch()
         self.assertEqual((self.forwards("published_at IS NOT NULL"), orders(store)), (["evt_cs"], ["cs"]))
-        shop.shell(guide(stack.page, "Check the route"))
+        shop.shell(route_check.command().replace("shop.sqlite", stack.file))
         return shop
 
     def test_pdo(self):

@@ -15,6 +15,7 @@ import zipfile
 import conda
 import guides
 import hook
+import route_check
 import stack_apps
 from app_databases import MariaDB, PostgreSQL, SQLite
 from example_apps import checkout
@@ -36,8 +37,7 @@ django.conf.settings.configure(
 django.setup()
 from shop.views import stripe_webhook
 urlpatterns = [django.urls.path("stripe", stripe_webhook)]
-django.core.management.call_command("migrate", verbosity=0)
-django.core.management.call_command("runserver", os.environ["PORT"], use_reloader=False)
+django.core.management.execute_from_command_line()
 """
 DJANGO_MODELS = """
 from django.db import models
@@ -116,12 +116,18 @@ class DjangoExample(Example):
         (self.directory / "shop").mkdir()
         self.write("shop/models.py", DJANGO_MODELS)
         self.write("shop/views.py", guides.blocks("django", "Call once() in your view")[0])
-        return [conda.program("python"), "-c", DJANGO_PROJECT]
+        self.write("manage.py", DJANGO_PROJECT)
+        self.shell("python manage.py migrate")
+        return [conda.program("python"), "manage.py", "runserver", "--noreload", str(self.port)]
+
+    def shell(self, command):
+        path = "%s:%s" % (conda.program("python").parent, os.environ["PATH"])
+        return run("sh", "-ec", command, cwd=self.directory, env={**self.env, "PATH": path})
 
 
 @hook.slow
 class Guides(Forward):
-    def follow(self, guide, example):
+    def follow(self, example):
         """The example, in an empty project with the installed wheel, applies a forward and passes the guide's check."""
         store = server(SQLite)
         store.reset()
@@ -131,20 +137,21 @@ class Guides(Forward):
             self.dispatch()
             self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_cs"])
             self.assertEqual(store.sql("SELECT session_id FROM orders"), [("cs",)])
+            if example is DjangoExample:
+                self.assertEqual(shop.shell(route_check.count_with("Django")), "1\n")
             shop.write("count.py", "import sqlite3; print(*sqlite3.connect(%r).execute('SELECT count(*) FROM orders').fetchone())" % store.name)
-            check = guides.blocks(guide, "Check the route")[0].replace("http://127.0.0.1:3000/stripe", shop.url)
-            check = re.sub("'psql .*'", "'%s count.py'" % sys.executable, check)
+            check = route_check.command(shop.url, "%s count.py" % sys.executable)
             path = "%s:%s" % (os.path.abspath(hook.BUILD), os.environ["PATH"])
             run("sh", "-ec", check, cwd=shop.directory, env=hook.environment(PATH=path, STRIPE_WEBHOOK_SECRET=hook.SECRET))
 
     def test_flask(self):
-        self.follow("python", FlaskExample)
+        self.follow(FlaskExample)
 
     def test_fastapi(self):
-        self.follow("python", FastAPIExample)
+        self.follow(FastAPIExample)
 
     def test_django(self):
-        self.follow("django", DjangoExample)
+        self.follow(DjangoExample)
 
 
 class WithBinaryLog(MariaDB):

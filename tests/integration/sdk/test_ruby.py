@@ -1,7 +1,6 @@
 """Guarantees 1, 2 and 11 for src/sdk/ruby, beyond the conformance suite: the built gem, the guide, jobs, and misuse."""
 import copy
 import pathlib
-import re
 import shutil
 import subprocess
 import unittest
@@ -9,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import guides
 import hook
+import route_check
 import sdk_ruby
 import stack_apps
 import stack_signer
@@ -409,11 +409,9 @@ class Guide(Requests, Forward):
 
     def test_the_route_passes_the_check(self):
         """Rails would start anew for each count, which takes a second."""
-        command = guides.blocks("rails", "Check the route")[0].replace("http://127.0.0.1:3000/stripe", self.shop.url)
         count = "ruby -rsqlite3 -e \"puts SQLite3::Database.new(ARGV[0]).execute(ARGV[1])\" %s \"SELECT count(*) FROM orders\"" % self.store.name
-        printed, = re.findall("--count '(.*)'", command)
-        self.shop.shell(command.replace(printed, count))
-        self.assertEqual(self.shop.shell(printed), "%d\n" % len(orders(self.store)))
+        self.shop.shell(route_check.command(self.shop.url, count))
+        self.assertEqual(self.shop.shell(route_check.count_with("Rails")), "%d\n" % len(orders(self.store)))
 
     def test_a_wrapped_controller_also_after_a_reload(self):
         for key in KEY, KEY[::-1]:
@@ -480,7 +478,7 @@ class Sinatra(sdk_ruby.WithGem):
                -> { Hookonce.once(env, Order, secret: "other") {} }, -> { Hookonce.once(env) { Hookonce.once(env) {} } }]
                 .map { |call| call.call rescue "#{$!.class}: #{$!.message}\\n" }.join
             end
-            run Sinatra::Application""" % guides.blocks("rails", "Without Rails")[0])
+            run Sinatra::Application""" % guides.blocks("ruby-package", "Without Rails")[0])
         return command[:-1]
 
 

@@ -5,8 +5,8 @@ import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-import guides
 import hook
+import route_check
 import sdk_supabase
 import stack_signer
 from app_databases import PostgreSQL
@@ -56,7 +56,7 @@ class AsPrinted(unittest.TestCase):
         self.assertEqual(self.post(), (500, None))
 
     def test_the_route_passes_the_check(self):
-        command = guides.blocks("supabase", "Check the route")[0].replace("http://127.0.0.1:3000/stripe", self.shop.url)
+        command = route_check.command(self.shop.url, route_check.count_with("PostgreSQL").replace("DATABASE_URL", "APP_DATABASE"))
         run = subprocess.run(["sh", "-ec", command], env={**self.shop.env, "PATH": hook.BUILD + ":" + os.environ["PATH"]},
                              timeout=hook.PATIENCE, capture_output=True, text=True)
         self.assertEqual(run.returncode, 0, run.stdout + run.stderr)

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import guides
 import hook
+import route_check
 import stack_signer
 from app_databases import MariaDB
 from example_apps import checkout
@@ -492,8 +493,9 @@ class Installation(SharedSite, Forward):
         self.dispatch()
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_cs"])
         self.assertEqual(self.store.sql("SELECT session_id FROM wp_shop_orders"), [("cs",)])
-        check = guides.blocks("wordpress", "Check the route")[0].replace("https://staging.shop.example/", self.shop.url)
-        check = check.replace("mariadb -N staging", "mariadb --no-defaults -h 127.0.0.1 -P %d -u root -N app" % self.store.port)
+        url = re.search("`--url '(.*?)'`", guides.read("wordpress"))[1].replace("https://staging.shop.example/", self.shop.url)
+        check = route_check.command(url, route_check.count_with("MariaDB").replace("orders", "wp_shop_orders"))
+        check = check.replace("mariadb -N shop", "mariadb --no-defaults -h 127.0.0.1 -P %d -u root -N app" % self.store.port)
         env = {**self.env, "PATH": hook.BUILD + ":" + os.environ["PATH"], "STRIPE_WEBHOOK_SECRET": SECRET}
         subprocess.run(["sh", "-ec", check], env=env, check=True, timeout=hook.PATIENCE)
         self.clear()
