@@ -226,7 +226,7 @@ class Setup(hook.Case):
         self.assertIn("schema = hooks in %s: the database has other tables" % self.conf, self.setup("--secret", "env:SECRET"))
         self.deliver(PAYMENT, "processed", path=PROVIDER, **self.installed)
         self.assertEqual(self.db.counts("public.invoices", "public.outbox", "hooks.invoices", "hooks.outbox"), [0, 0, 1, 1])
-        self.db.sql(re.search(r"`(DROP SCHEMA hooks [^`]*)`", guides.read("shared-database"))[1].replace("hookonce", '"www-data"'))
+        self.db.sql(re.search(r"`(DROP SCHEMA hooks [^`]*)`", guides.read("database"))[1].replace("hookonce", '"www-data"'))
         self.assertEqual(self.db.counts("invoices", "outbox"), [0, 0])
 
     def test_schema_beside_an_inbox(self):

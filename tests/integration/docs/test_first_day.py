@@ -221,6 +221,6 @@ class FirstDay(unittest.TestCase):
         warning = "pg_dump as the role shop cannot read hookonce's tables in the schema hooks. It needs a grant"
         self.assertIn(warning, self.type(setup))
         self.assertIn("permission denied", self.host.run("sudo -u shop pg_dump billing", code=1))
-        without, grant = guides.blocks("shared-database", "Your application's backup")
+        without, grant = guides.blocks("database", "Your application's backup")
         self.type("install -d -o shop ~/backup; cd ~/backup; sudo -u shop " + without + grant + "sudo -u shop pg_dump -f whole.sql billing")
         self.assertNotIn("pg_dump", self.type(setup.splitlines()[-1]))
