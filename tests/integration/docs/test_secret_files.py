@@ -1,0 +1,112 @@
+"""The guides' commands that save a secret, typed on a server whose services run as the user hookonce."""
+import json
+import secrets
+import time
+import unittest
+
+import guides
+import hook
+import private_server
+import walkthrough
+
+INSTALL = """make install
+sudo hookonce setup --yes --start --server lighttpd --endpoint billing --secret env:OLD --forward http://127.0.0.1:3000/stripe --once
+cp -r /usr/local/share/doc/hookonce/guides/examples/php ~/shop; cd ~/shop
+sqlite3 shop.sqlite 'CREATE TABLE orders (session_id TEXT, amount INTEGER)'
+sqlite3 shop.sqlite <webhook_marks.sql
+"""
+# Like the real one, it keeps the file's owner and mode.
+SUDOEDIT = 'sudoedit() { echo "$CLIPBOARD" >"$1"; }'
+RELOAD_SECONDS = 2  # as the guide promises
+
+
+@hook.slow
+@unittest.skipUnless(private_server.is_possible(), "needs the right to mount, and a build without sanitizers")
+class SecretFiles(unittest.TestCase):
+    def setUp(self):
+        self.host = private_server.PrivateServer()
+        self.addCleanup(self.host.remove)
+        self.terminal = walkthrough.Terminal(self.host.command("cd hookonce; exec bash"))
+        self.addCleanup(self.terminal.close)
+        self.old, self.new = ("whsec_" + secrets.token_hex(16) for _ in range(2))
+        self.events = 0
+        self.type("export OLD=%s\n%s%s" % (self.old, INSTALL, SUDOEDIT))
+
+    def type(self, commands):
+        return self.terminal.follow(walkthrough.Step("typed", "sh", commands.rstrip("\n") + "\n"))
+
+    def restart_shop(self, secret):
+        self.type('[ -z "$shop" ] || { kill $shop; wait $shop || true; }\n'
+                  "STRIPE_WEBHOOK_SECRET=%s HOOKONCE_SECRET=%s php -S 127.0.0.1:3000 shop.php >shop.log 2>&1 & shop=$!" % (secret, secret))
+        hook.wait_for(lambda: self.terminal.type("true 3<>/dev/tcp/127.0.0.1/3000\n")[0], 60, "the shop")
+
+    def deliver(self, *active):
+        """As Stripe does, with one signature for each secret that has not expired."""
+        self.events += 1
+        body = hook.event("evt_%d" % self.events, "checkout.session.completed", {"id": "cs_%d" % self.events, "amount_total": 4200})
+        now = int(time.time())
+        signatures = ",".join(hook.sign(body, secret, now).partition(",")[2] for secret in active)
+        return self.host.curl("/webhooks/stripe", "-H", "Stripe-Signature: t=%d,%s" % (now, signatures),
+                              "-H", "Content-Type: application/json", "--data-binary", body)
+
+    def assertArrives(self, *active):
+        """hookonce accepts an event, and the shop confirms its first attempt."""
+        def result():
+            events = json.loads(self.host.run("sudo hookonce list --json"))
+            return {(event["state"], event["failures"]) for event in events}
+        self.assertEqual(self.deliver(*active), (200, '{"outcome":"accepted"}\n'))
+        hook.wait_for(lambda: all(state == "processed" or failures for state, failures in result()), 120, "the forward")
+        self.assertEqual(result(), {("processed", 0)})
+
+    def type_each(self, commands, *active):
+        """Running services keep their configuration if the new one is unusable, so it is also checked as they would start."""
+        printed = ""
+        for command in commands.splitlines():
+            printed += self.type(command)
+            self.assertArrives(*active)
+            self.type("sudo -u hookonce hookonce config")
+            time.sleep(RELOAD_SECONDS)
+            self.assertArrives(*active)
+        return printed
+
+    def logged_secret(self):
+        """The position of the secret that has verified the last event."""
+        find = "grep -w evt_%d /var/log/lighttpd/error.log | grep -o 'secret=[0-9]'\n" % self.events
+        hook.wait_for(lambda: self.terminal.type(find)[0], 60, "the request's line")
+        return self.type(find).strip()
+
+    def test_a_rotation_refuses_no_event(self):
+        save, add, shown, remove = guides.blocks("security", "Rotate a secret")
+        conf, both = self.host.path("/etc/hookonce.conf").read_text(), (self.old, self.new)
+        self.restart_shop(self.old)
+        self.assertArrives(self.old)
+        self.assertArrives(*both)
+        self.type("CLIPBOARD=" + self.new)
+        self.assertEqual(self.type_each(save + add, *both), shown)
+        self.assertArrives(self.new)  # from here on, the old secret may expire
+        self.restart_shop(self.new)
+        self.assertArrives(*both)
+        self.assertEqual(self.logged_secret(), "secret=1")
+        self.assertArrives(self.old, "whsec_not_the_one_that_was_pasted")
+        self.assertEqual(self.logged_secret(), "secret=2")
+        self.type_each(remove, *both)
+        self.type("sudo service hookonce restart")
+        self.assertArrives(self.new)
+        self.assertEqual(self.type("sqlite3 shop.sqlite 'SELECT count(*) FROM orders'"), "%d\n" % self.events)
+        self.assertEqual(self.host.path("/etc/hookonce.conf").read_text(), conf)
+        self.assertEqual(self.deliver(self.old), (400, '{"error":"signature_mismatch"}\n'))
+
+    def test_only_the_services_can_read_the_saved_files(self):
+        for guide, heading, section, value in (("missed-events", "Give hookonce an API key", "", "rk_test_1"),
+                                               ("monitoring", "Alerts in a chat", "[alerts]\n", "http://127.0.0.1:3000/chat")):
+            save, line = guides.blocks(guide, heading)
+            self.type("CLIPBOARD=%s\n%s" % (value, save))
+            self.assertPrivate(line.partition("file:")[2].strip(), value)
+            self.type("echo '%s' >>/etc/hookonce.conf; sudo -u hookonce hookonce config" % (section + line))
+        save, = guides.blocks("troubleshooting", "The provider's certificate is unavailable")
+        self.type("umask 077; echo certificate >paypal.pem\n" + save)
+        self.assertPrivate(save.split()[-1], "certificate")
+
+    def assertPrivate(self, file, content):
+        self.assertEqual(self.type("sudo -u hookonce cat " + file), content + "\n")
+        self.assertIn("Permission denied", self.host.run("sudo -u www-data cat " + file, code=1))
