@@ -83,7 +83,7 @@ class Logs(hook.Case):
 
     def check(self, kind, conf, expected, spawned=False, log=""):
         """expected: the files with the guide's lines for a stored request, a rejected one, and a delivered forward."""
-        stored, rejected, _, delivered = guides.blocks("logs", "Read a line")[0].splitlines()
+        stored, rejected, _, delivered = guides.blocks("troubleshooting", "Read a line")[0].splitlines()
         shop = receiver.Route()
         self.addCleanup(shop.close)
         web = Instance(kind, conf, group=SPAWN_USER[1] if spawned else "www-data", spawned=spawned)
@@ -116,4 +116,4 @@ class Logs(hook.Case):
         self.check("lighttpd", "lighttpd-cgi.conf", ("lighttpd/hookonce.stderr", "lighttpd/hookonce.stderr", ""))
 
     def test_a_file_gets_everything(self):
-        self.check("apache", "apache-cgid.conf", ("hookonce/hookonce.log",) * 3, log=guides.blocks("logs", "Log everything to one file")[0])
+        self.check("apache", "apache-cgid.conf", ("hookonce/hookonce.log",) * 3, log=guides.blocks("troubleshooting", "Log everything to one file")[0])

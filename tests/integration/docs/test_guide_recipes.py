@@ -46,11 +46,11 @@ class Addresses(hook.Case):
         text = guides.blocks("security", "Restrict senders by address")[block]
         return text.replace("192.0.2.", "127.0.2.").replace("198.51.100.7", "127.0.0.7")
 
-    def deliver(self, web, source, **headers):
+    def deliver(self, web, source, path="/webhooks/stripe", **headers):
         body = hook.paid("evt_" + source.replace(".", "_"))
         client = http.client.HTTPConnection("127.0.0.1", web.port, hook.PATIENCE, (source, 0))
         self.addCleanup(client.close)
-        client.request("POST", "/webhooks/stripe", body, {"Stripe-Signature": hook.sign(body), **headers})
+        client.request("POST", path, body, {"Stripe-Signature": hook.sign(body), **headers})
         return client.getresponse().status
 
     def check(self, kind, conf, edit):
@@ -60,6 +60,7 @@ class Addresses(hook.Case):
         web.start()
         self.assertEqual([self.deliver(web, source) for source in ("127.0.2.9", "127.0.0.7", "127.0.0.8", "127.0.3.9")], [200, 200, 403, 403])
         self.assertEqual(self.deliver(web, "127.0.0.8", **{"X-Forwarded-For": "127.0.0.7"}), 403)
+        self.assertEqual(self.deliver(web, "127.0.0.8", "/hookonce/billing"), 403)
         self.assertEqual(self.db.sql("SELECT event_id FROM webhook_inbox ORDER BY 1"), [("evt_127_0_0_7",), ("evt_127_0_2_9",)])
 
     def test_lighttpd(self):
@@ -71,4 +72,6 @@ class Addresses(hook.Case):
         self.check("apache", "apache-proxy-fcgi.conf", lambda text: text + module + self.rules(1))
 
     def test_nginx(self):
-        self.check("nginx", "nginx.conf", lambda text: text.replace("client_max_body_size", self.rules(2) + "client_max_body_size"))
+        """The location that setup writes takes /hookonce/ too."""
+        self.check("nginx", "nginx.conf", lambda text: text.replace("^/webhooks", "^/(hookonce|webhooks)")
+                   .replace("client_max_body_size", self.rules(2) + "client_max_body_size"))

@@ -1,4 +1,4 @@
-"""The tables of the guide "Undelivered events". Each row has the test of its name, which shows that the route gets nothing,
+"""The tables under "Undelivered events" in Troubleshooting. Each row has the test of its name, which shows that the route gets nothing,
 that the operator sees it where the row says, and that the row's remedy delivers the event once."""
 import glob
 import json
@@ -22,9 +22,9 @@ NOW = int(time.time())
 def table():
     """Maps the test name of each row to the code spans in its columns "Where it shows" and "What to do"."""
     rows = {}
-    for row in re.findall(r"^\| (?!Case )(.*) \|$", guides.read("undelivered"), re.M):
-        name, _, *cells = row.split(" | ")
-        rows["test_" + re.sub(r"\W", "_", name.lower())] = [set(re.findall(r"`(.*?)`", cell)) for cell in cells]
+    for row in re.findall(r"^\| (?!Case )(.*) \|$", guides.read("troubleshooting").partition("## Undelivered events")[2], re.M):
+        case, *cells = row.split(" | ")
+        rows["test_" + re.sub(r"\W", "_", case.partition(":")[0].lower())] = [set(re.findall(r"`(.*?)`", cell)) for cell in cells]
     return rows
 
 
