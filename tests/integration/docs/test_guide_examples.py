@@ -1,4 +1,4 @@
-"""The commands, SQL, C and configuration in the guides do what the guides say. The procedures of moving-data.md run in
+"""The commands, SQL, C and configuration in the guides do what the guides say. The procedures of backup.md run in
 database/, the alerts in cli/test_metrics.py, and the update of the examples in worker/test_example_handlers.py."""
 import hashlib
 import hmac
@@ -208,7 +208,7 @@ class Tasks(GuideCase):
     def test_rotate_a_secret(self):
         self.write("hookonce.billing.secret", "whsec_old")
         self.write("hookonce.billing.new", "whsec_new")
-        both = self.example("security", "Rotate a secret")
+        both = self.example("security", "Rotate a secret", 2)
         self.write_conf(ENDPOINT, both, database=DATABASE)
         self.assertIn("secret=1", self.cgi(hook.paid("evt_1"), "whsec_new").log)
         self.env["SERVER_SOFTWARE"] = "Apache/2.4"  # which gets no routine lines
