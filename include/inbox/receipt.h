@@ -37,6 +37,8 @@ struct receipt {
     int attempt;      /* with ROW_CLAIMED; otherwise 0 */
     bool had_handler; /* a handler has failed on it, so without one it is parked, not ignored */
     bool test;        /* may be test traffic, which its outbox messages must inherit */
+    /* It is stored and unreadable, but a route was sure to get it: only a handler parks it. */
+    bool was_left_to_route;
 
     /* With ROW_NEW: */
     const struct conf_endpoint *configured; /* the endpoint that has received it; may be NULL */

@@ -15,8 +15,8 @@ struct retry_keys {
     bool loaded;             /* conf has all secrets; otherwise its file is read again with them */
 };
 
-/* Sets *step, and receipt->had_handler. Unless the step is the handler's, sets event->unreadable,
- * so that applying the receipt parks it. event is the receipt's. */
+/* Sets *step, and the receipt's had_handler and was_left_to_route. Unless the step is the
+ * handler's, sets event->unreadable, so that no handler gets it. event is the receipt's. */
 enum status retry_recall(struct db *db, const struct db_limits *limits, struct receipt *receipt,
                          struct event *event, enum failed_step *step) MUST_CHECK;
 

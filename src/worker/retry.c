@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { PARK_REASON, HAD_HANDLER };
+enum { PARK_REASON, HAD_HANDLER, WAS_LEFT_TO_ROUTE };
 
 /* A Mollie receipt has a known type exactly if it has its object, whatever its last error says. */
 static bool lacks_object(const struct receipt *receipt)
@@ -46,8 +46,10 @@ enum status retry_recall(struct db *db, const struct db_limits *limits, struct r
                                 .endpoint = TEXT(receipt->endpoint), .event_id = TEXT(event->id)),
                             &rows);
     found = status == ST_OK && db_rows_count(rows) > 0;
-    if (found)
+    if (found) {
         receipt->had_handler = db_true(rows, 0, HAD_HANDLER);
+        receipt->was_left_to_route = db_true(rows, 0, WAS_LEFT_TO_ROUTE);
+    }
     *step = recall_step(found ? db_value(rows, 0, PARK_REASON) : NULL, receipt, event);
     db_rows_free(rows);
     return status;

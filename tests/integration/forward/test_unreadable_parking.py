@@ -1,4 +1,5 @@
 """Guarantee 9: a body that hookonce cannot read, but a route gets unchanged, is parked only if a handler needs it."""
+import hook
 from forward_case import Forward
 from scheme_case import FORM, mac
 
@@ -23,6 +24,17 @@ class Parking(Forward):
     def assertParked(self):
         self.assertEqual(self.db.count("webhook_inbox", "is_parked AND park_reason IS NOT NULL"), 1)
         self.assertEqual(self.db.count("webhook_reviews", "reason = 'parked'"), 1)
+
+    def retry(self, *selection):
+        self.cli("retry", *selection, "--yes")
+        self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL AND NOT is_parked"), 1)
+        self.hookonce("worker", "--drain", code=None)
+
+    def assertLeftToRoute(self):
+        self.drain_queue()
+        self.assertEqual([request.body for request in self.app.requests], [LATIN_1])
+        self.assertEqual(self.db.sql("SELECT state, last_error FROM hookonce_receipts"), [("processed", "")])
+        self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), 0)
 
     def test_without_a_handler(self):
         self.bind("bounce")
@@ -51,8 +63,47 @@ class Parking(Forward):
         self.assertParked()
         self.assertEqual(self.db.count("seen"), 0)
 
+    def test_retry_of_ignored_events(self):
+        self.forwarded("accepted")
+        self.retry("--ignored", "--type", "mail")
+        self.assertLeftToRoute()
+
+    def test_retry_after_its_handler_is_unbound(self):
+        self.bind("mail")
+        self.forwarded("parked")
+        self.retry("m1")
+        self.assertParked()
+        self.db.sql("DELETE FROM webhook_handlers")
+        self.retry("m1")
+        self.assertLeftToRoute()
+
+    def test_preview(self):
+        self.forwarded("accepted")
+        self.assertNotIn("park", self.cli("preview", "m1"))
+
+    def test_after_a_pause(self):
+        self.write_conf(ENDPOINT)
+        self.cli("pause", "mail")
+        self.receive("accepted", "forward = " + self.app.url)
+        self.cli("resume", "mail")
+        self.assertLeftToRoute()
+
+    def test_from_the_spool(self):
+        conf = "spool = " + self.dir, ENDPOINT, "forward = " + self.app.url
+        self.write_conf(*conf, database="host=%s dbname=none" % hook.NOWHERE)
+        variables = hook.variables(LATIN_1, path="/mail", CONTENT_TYPE=FORM, HTTP_X_SIGN=mac("k", LATIN_1).hex())
+        self.assertAnswer(hook.cgi(self.env, variables, LATIN_1), 200, "spooled")
+        self.write_conf(*conf)
+        self.assertLeftToRoute()
+        self.retry("--ignored", "--type", "mail")
+        self.assertLeftToRoute()
+
     def test_without_a_forward(self):
+        """A forward that is added later has not got the event."""
         self.receive("parked")
+        self.assertParked()
+        self.write_conf(ENDPOINT, "forward = " + self.app.url)
+        self.retry("m1")
         self.assertParked()
 
     def test_a_type_that_is_not_forwarded(self):
@@ -63,4 +114,6 @@ class Parking(Forward):
 
     def test_without_its_type(self):
         self.forwarded("parked", body=b"id=m1&kind=m%E4il")
+        self.assertParked()
+        self.retry("m1")
         self.assertParked()
