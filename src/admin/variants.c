@@ -50,21 +50,9 @@ enum status variants_list(struct db *db, const struct view *view,
                        rows);
 }
 
-/* The new event id is the same for a variant and its retries, so the inbox accepts only one.
- * inbox/receipt_key.c computes it too. */
-static const char variant_sql[] =
-    "SELECT provider, endpoint, event_type, payload,\n"
-    "       left(event_id, 55) || '.variant.' || left(encode(core_digest, 'hex'), 24),\n"
-    "       (kind = 'retry')::int, lossy::int, (applied_as IS NOT NULL)::int, request ? 'original',\n"
-    "       request ? 'unreadable', :variant_other_version IS NOT NULL\n"
-    "  FROM webhook_variants AS v WHERE id = $1";
-
 enum status variants_get(struct db *db, int64_t id, struct db_rows **row)
 {
-    struct db_params params = {0};
-
-    db_int(&params, id);
-    return sql_query(db, variant_sql, &params, row);
+    return sql_query(db, SQL(variants_get, .id = INT(id)), row);
 }
 
 enum status variants_promote(struct db *db, int64_t id, const struct event *event,

@@ -1,3 +1,13 @@
+-- import: inbox/variant_key.sql
+
+-- name: variants_get
+-- Returns the variant $id, with the columns that variants.h lists.
+SELECT provider, endpoint, event_type, payload,
+       -- include: variant_event_id
+       AS new_id, (kind = 'retry')::int, lossy::int, (applied_as IS NOT NULL)::int, request ? 'original',
+       request ? 'unreadable', :variant_other_version IS NOT NULL
+  FROM webhook_variants AS v WHERE id = $id
+
 -- name: variants_promote
 -- Stores the variant $id as a pending event with the given $event_id, $account and $livemode, and marks the variant
 -- and its retries as applied. Returns 0 if that was done before. The request notes when the variant arrived, which is

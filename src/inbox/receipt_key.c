@@ -6,6 +6,7 @@
 #include "inbox/receipt_keys.sql.h"
 #include "inbox/receive.h"
 #include "inbox/refetch.sql.h"
+#include "inbox/variant_key.sql.h"
 #include "provider/gateway.h"
 #include "provider/id_rules.h"
 
@@ -94,12 +95,19 @@ static enum status read_preset_id(const struct request *r, struct buf *id)
     return buf_status(id, ST_NOMEM);
 }
 
-/* Looks a notification up under a further id, unless that is empty. Releases the id. */
+static bool has_id(const struct event *event, const char *id)
+{
+    return strcmp(id, event->id) == 0 ||
+           (event->older_id != NULL && strcmp(id, event->older_id) == 0);
+}
+
+/* Looks a notification up under a further id, unless that is empty or one of its own two. Releases
+ * the id. */
 static enum status add_other_id(const struct request *r, struct buf *id, struct jsonbuild *wanted)
 {
     const enum status status = buf_status(id, ST_NOMEM);
 
-    if (status == ST_OK && id->len > 0 && strcmp(id->data, r->event.id) != 0) {
+    if (status == ST_OK && id->len > 0 && !has_id(&r->event, id->data)) {
         struct event event = r->event;
 
         event.older_id = id->data;
@@ -107,14 +115,6 @@ static enum status add_other_id(const struct request *r, struct buf *id, struct 
     }
     buf_release(id);
     return status;
-}
-
-static enum status add_preset_id(const struct request *r, struct jsonbuild *wanted)
-{
-    struct buf id;
-
-    (void)read_preset_id(r, &id);
-    return add_other_id(r, &id, wanted);
 }
 
 /* Returns whether a notification's content id leaves out its unsigned fields. */
@@ -137,11 +137,34 @@ static enum status add_content_ids(const struct request *r, struct jsonbuild *wa
     buf_init(&id, EVENT_NAME_MAX);
     id_digest_content(&all_fields, json, &id);
     status = add_other_id(r, &id, wanted);
-    if (status != ST_OK)
+    if (status != ST_OK || !r->replayed)
         return status;
     buf_init(&id, EVENT_NAME_MAX);
     id_digest_content(scheme, json, &id);
     return add_other_id(r, &id, wanted);
+}
+
+/* Adds the ids that a notification's receipt may have besides the event's id and older_id. */
+static enum status add_other_ids(const struct request *r, struct jsonbuild *wanted)
+{
+    enum status status;
+    struct buf id;
+
+    (void)read_preset_id(r, &id);
+    status = add_other_id(r, &id, wanted);
+    return status == ST_OK && has_signed_content(r) ? add_content_ids(r, wanted) : status;
+}
+
+/* Returns whether there may be such ids, which the receive statement would not look up. */
+static bool has_other_ids(const struct request *r)
+{
+    struct buf events;
+    struct jsonbuild wanted = jsonbuild_new_array(&events);
+    const bool found =
+        add_other_ids(r, &wanted) != ST_OK || buf_failed(&events) || !jsonbuild_is_empty(wanted);
+
+    buf_release(&events);
+    return found;
 }
 
 /* Compares an event with a purged receipt under its previous id. If that is ambiguous, it is a
@@ -202,37 +225,24 @@ static enum status query_keys(struct db *db, struct request *r, const char *sql,
     return db_transaction(db, &until_deadline, sql, params, &r->key_rows);
 }
 
-/* Returns the id that variants apply (admin/variants.c) gives a variant of the receipt $3 with the
- * type $4 and the payload $5, unless the event has a receipt under $6. */
-static const char variant_key_sql[] =
-    "SELECT left(event_id, 55) || '.variant.' || left(encode(core_digest, 'hex'), 24)\n"
-    "  FROM webhook_variants\n"
-    " WHERE (provider, endpoint, event_id, event_type) = ($1, $2, $3, $4)\n"
-    "   AND (payload = $5::jsonb OR digest = sha256(convert_to(\n"
-    "          jsonb_build_array(event_id, event_type, $5::jsonb)::text, 'UTF8')))\n"
-    "   AND NOT EXISTS (SELECT FROM webhook_inbox\n"
-    "                    WHERE (provider, endpoint, event_id) = ($1, $2, $6))\n"
-    " ORDER BY applied_as IS NULL, id LIMIT 1";
-
 /* If a different notification has this one's previous id, this one may have been kept as its
  * variant. It then takes the variant's key, so that a retry and variants apply store one event. */
 static enum status take_variant_key(struct db *db, struct request *r)
 {
     for (int row = 0; row < db_rows_count(r->key_rows); row++) {
         const char *previous = db_value(r->key_rows, row, PREVIOUS_KEY);
-        struct db_params params = {0};
         struct db_rows *found = NULL;
         enum status status;
 
         if (previous == NULL || strcmp(previous, r->keys[0]) == 0)
             continue;
-        db_text(&params, r->endpoint->policy.scheme->provider);
-        db_text(&params, r->endpoint->name);
-        db_text(&params, previous);
-        db_text(&params, r->event.type);
-        db_text(&params, r->event.text);
-        db_text(&params, r->keys[0]);
-        status = db_transaction(db, &until_deadline, variant_key_sql, &params, &found);
+        status =
+            db_transaction(db, &until_deadline,
+                           SQL(variant_key, .provider = TEXT(r->endpoint->policy.scheme->provider),
+                               .endpoint = TEXT(r->endpoint->name), .previous_id = TEXT(previous),
+                               .event_type = TEXT(r->event.type), .payload = JSON(r->event.text),
+                               .key = TEXT(r->keys[0])),
+                           &found);
         if (status == ST_OK && db_rows_count(found) > 0) {
             db_rows_free(r->key_rows);
             r->key_rows = found;
@@ -322,7 +332,8 @@ static bool is_fetched(const struct request *r)
 
 bool receipt_key_needs_query(const struct request *r)
 {
-    return is_fetched(r) || has_signed_content(r) || event_recurs(r->endpoint, &r->event);
+    return is_fetched(r) || event_recurs(r->endpoint, &r->event) ||
+           (is_notification(r) && has_other_ids(r));
 }
 
 enum status receipt_keys_choose(struct db *db, struct request *r)
@@ -336,9 +347,7 @@ enum status receipt_keys_choose(struct db *db, struct request *r)
     if (!conf_recurs(r->endpoint, NULL) && !has_previous_id(r->endpoint))
         return ST_OK;
     wanted = jsonbuild_new_array(&events);
-    status = add_preset_id(r, &wanted);
-    if (status == ST_OK && has_signed_content(r))
-        status = add_content_ids(r, &wanted);
+    status = add_other_ids(r, &wanted);
     if (status == ST_OK && may_have_outdated_id(r))
         status = add_both_ids(r, &wanted);
     else if (status == ST_OK)

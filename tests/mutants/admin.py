@@ -44,7 +44,7 @@ MUTANTS = {
          ["forward/test_event_state.py::Actions::test_only_the_failed_part"]),
         ("a retry resends a delivered forward", [("src/admin/events_change.sql", "$takes_delivered AND NOT unfinished", "true")],
          ["forward/test_event_state.py::Actions::test_only_the_failed_part"]),
-        ("a variant's retry is applied under another key", [("src/admin/variants.c", "encode(core_digest,", "encode(digest,")],
+        ("a variant's retry is applied under another key", [("src/inbox/variant_key.sql", "encode(core_digest,", "encode(digest,")],
          ["receive/test_variants.py::Variants::test_kept_shown_and_applied_once"]),
     ),
     7: (

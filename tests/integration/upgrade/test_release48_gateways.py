@@ -76,6 +76,11 @@ class PreviousIds(hook.Case):
         self.own_keys = "id = body:mb_transaction_id\nid = digest\n"
         self.test_stored()
 
+    def test_own_id_in_a_batch(self) -> None:
+        """In mode async, even the first event of a type may join a batch."""
+        self.own_keys = "id = body:mb_transaction_id\nid = digest\nmode = async\n"
+        self.test_stored()
+
     def test_own_id_and_purged(self) -> None:
         self.own_keys = "id = body:mb_transaction_id\nid = digest\n"
         self.test_purged()
