@@ -492,6 +492,8 @@ int conf_duplicate_window(const struct conf_endpoint *e) MUST_CHECK;
 int conf_failure_code(const struct conf_endpoint *e, int code) MUST_CHECK;
 /* Returns whether the provider sends some events only once, although it retries others. */
 bool conf_retries_only_some(const struct conf_endpoint *e) MUST_CHECK;
+/* Returns a clause that says so, and names those events if the preset knows them. */
+const char *conf_retry_exception(const struct conf_endpoint *e) MUST_CHECK;
 /* Returns whether the provider never retries, or its retry window is not known. */
 bool conf_may_never_retry(const struct conf_endpoint *e) MUST_CHECK;
 /* Returns whether a rejection may have hit a genuine delivery that a retry would get through. The

@@ -48,6 +48,9 @@ struct preset {
     /* "sometimes_unsigned = on": by a fault of its own the provider may omit the signature, and
      * signs the retry. */
     bool sometimes_unsigned;
+    /* With sends_once and a retry window: a clause that names the events without retries, for
+     * messages. May be NULL. */
+    const char *retry_exception;
     /* "fetched_singly = on": reconcile fetches the elements of its lists, so each = off is an
      * error. */
     bool fetched_singly;

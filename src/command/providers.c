@@ -47,7 +47,7 @@ static void describe(const struct conf_endpoint *e, struct buf *out)
     buf_text(out, "; ");
     retry_describe(&e->retry, out);
     if (e->sends_once && e->retry.window != RETRY_NONE)
-        buf_text(out, "; not every delivery is retried");
+        buf_format(out, "; %s", conf_retry_exception(e));
     if (e->wants_401)
         buf_text(out, "; 401 for an invalid signature");
 }

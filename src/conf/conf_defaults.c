@@ -121,6 +121,13 @@ bool conf_retries_only_some(const struct conf_endpoint *e)
     return e->sends_once && e->retry.window != RETRY_NONE && e->retry.window != RETRY_UNSTATED;
 }
 
+const char *conf_retry_exception(const struct conf_endpoint *e)
+{
+    if (e->preset != NULL && e->preset->retry_exception != NULL)
+        return e->preset->retry_exception;
+    return "not every delivery is retried";
+}
+
 bool conf_may_never_retry(const struct conf_endpoint *e)
 {
     return e->sends_once || e->retry.window <= 0 ||

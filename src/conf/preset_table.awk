@@ -18,7 +18,7 @@ function end_line(    at, key, value) {
     at = index(line, " = ")
     key = substr(line, 1, at - 1)
     value = substr(line, at + 3)
-    if (key ~ /^(title|payments|evidence|time_source|object_time|setup|note|not_signed|prompt|success_text|cloudevents|sometimes_unsigned|fetched_singly|second_signature|companions|renew|other_headers|spellings|signature_list|ignores_age|renews_in_body)$/) {
+    if (key ~ /^(title|payments|evidence|time_source|object_time|setup|note|not_signed|prompt|success_text|cloudevents|sometimes_unsigned|retry_exception|fetched_singly|second_signature|companions|renew|other_headers|spellings|signature_list|ignores_age|renews_in_body)$/) {
         if (key in row)
             fail(key " is given twice")
         row[key] = value
@@ -58,6 +58,7 @@ function end_file(    name) {
     print "     .object_time = " quoted(row["object_time"]) ","
     print "     .setup = " quoted(row["setup"]) ", .note = " quoted(row["note"]) ","
     print "     .not_signed = " quoted(row["not_signed"]) ","
+    print "     .retry_exception = " quoted(row["retry_exception"]) ","
     print "     .prompt = " quoted(row["prompt"]) ","
     print "     .success_text = " quoted(row["success_text"]) ","
     print "     .second_signature = " quoted(row["second_signature"]) ","

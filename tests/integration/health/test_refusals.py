@@ -63,7 +63,9 @@ class Configuration(Case):
         self.assertEqual(self.summary(), [("deploy", "deliveries_failed", "warning", 1)])
 
     def test_a_provider_that_retries_only_some_events(self):
-        for provider, words in ("mailgun", "may be lost, as not every delivery is retried: "), ("gitea", "lost, as the provider never retries: "):
+        for provider, words in (("mailgun", "may be lost, as events of the type delivered are never retried: "),
+                                ("docusign", "may be lost, as not every delivery is retried: "),
+                                ("gitea", "lost, as the provider never retries: ")):
             section = GITHUB.replace("provider = github", "provider = " + provider)
             self.configure(section, top="keep_payload = 90d")
             self.push(500)

@@ -37,3 +37,4 @@ class PopularPresets(Forward):
     def test_mailgun_does_not_repeat_every_event(self):
         self.endpoint("mailgun")
         self.assertIn("sends_once = on", self.cli("config"))
+        self.assertRegex(self.hookonce("providers", "mailgun").stdout, "Expects: .*; events of the type delivered are never retried")
