@@ -94,18 +94,22 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
 -- obstacle, the query that yields $filled, whether the script creates an object that needs grants, the schema,
 -- and the lines that report the repair.
 
--- A name such as outbox or invoices proves nothing: the table is hookonce's only if its columns or triggers are.
+-- 1. Find hookonce's own relations. A name such as outbox or invoices proves nothing: the table is
+--    hookonce's only if its columns or triggers are.
 , own_tables AS MATERIALIZED (
   SELECT r.*, known_columns, certain
     FROM here, found_relations AS r,
-         LATERAL (SELECT coalesce(array_agg(name), '{}') FROM all_columns WHERE on_table = r.name) AS known (known_columns),
+         LATERAL (SELECT coalesce(array_agg(name), '{}')
+                    FROM all_columns WHERE on_table = r.name) AS known (known_columns),
          LATERAL (SELECT count(*) FILTER (WHERE name <> ALL (columns)), count(*)
-                    FROM all_columns WHERE on_table = r.name AND since = r.version AND until IS NULL) AS originals (lost, total),
+                    FROM all_columns
+                   WHERE on_table = r.name AND since = r.version AND until IS NULL) AS originals (lost, total),
          LATERAL (SELECT starts_with(name, 'hookonce_')
                          OR triggers && ARRAY(SELECT name FROM all_triggers)
                          -- Beside hookonce's other tables, it may also have lost one column, or gained some.
                          OR lost + (NOT columns <@ known_columns)::integer
-                            <= (EXISTS (SELECT FROM found_relations WHERE kind = 'table' AND starts_with(name, 'hookonce_')))::integer
+                            <= (EXISTS (SELECT FROM found_relations
+                                         WHERE kind = 'table' AND starts_with(name, 'hookonce_')))::integer
                  ) AS compared (certain)
    WHERE kind = 'table' AND same_kind
      -- If its migration is recorded, most of the columns suffice to report it as damaged, but not to drop it.
@@ -119,28 +123,35 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
           OR EXISTS (SELECT FROM pg_rewrite AS w JOIN pg_depend ON classid = 'pg_rewrite'::regclass AND objid = w.oid
                       WHERE ev_class = r.oid AND refobjid IN (SELECT oid FROM own_tables)))
 
--- Which migrations have run, even if they are not recorded. Only the first version with an object leaves a trace.
+-- 2. Collect the evidence for and against each migration, because its record may be lost. Only the first version
+--    with an object leaves a trace.
 ), traces (kind, version) AS MATERIALIZED (
   SELECT 'relation', version FROM own
   UNION ALL
   SELECT 'column', min(since) FROM all_columns AS c JOIN own_tables AS t ON t.name = on_table AND c.name = ANY (columns)
    GROUP BY on_table, c.name
   UNION ALL
-  SELECT 'trigger', g.version FROM all_triggers AS g JOIN own_tables AS t ON t.name = on_table AND g.name = ANY (triggers)
+  SELECT 'trigger', g.version
+    FROM all_triggers AS g JOIN own_tables AS t ON t.name = on_table AND g.name = ANY (triggers)
   UNION ALL
   SELECT CASE min(since) WHEN version THEN 'function' ELSE 'replacement' END, version
-    FROM (SELECT since, oid, coalesce(min(since) FILTER (WHERE same) OVER f, min(since) FILTER (WHERE same_body) OVER f) AS version
+    FROM (SELECT since, oid,
+                 coalesce(min(since) FILTER (WHERE same) OVER f, min(since) FILTER (WHERE same_body) OVER f) AS version
             FROM found_functions WINDOW f AS (PARTITION BY oid)) AS compared
    WHERE version IS NOT NULL GROUP BY oid, version
 ), unfinished (version) AS MATERIALIZED (
-  -- The migrations whose result the schema lacks, unless a recorded one has replaced it; and those that would drop a column.
+  -- The migrations whose result the schema lacks, unless a recorded one has replaced it; and those that
+  -- would drop a column.
   SELECT since FROM here, listed AS o LEFT JOIN own AS r USING (name)
    WHERE (until = ANY (recorded)) IS NOT TRUE
      AND CASE WHEN o.kind = 'function' THEN until IS NULL AND n NOT IN (SELECT n FROM found_functions WHERE same)
               WHEN o.kind = 'columns' THEN (details <@ columns) IS NOT TRUE
               WHEN o.kind IN ('table', 'view', 'sequence') THEN oid IS NULL END
   UNION
-  SELECT until FROM all_columns AS c JOIN own_tables AS t ON t.name = on_table WHERE c.name = ANY (columns) AND until IS NOT NULL
+  SELECT until FROM all_columns AS c JOIN own_tables AS t ON t.name = on_table
+   WHERE c.name = ANY (columns) AND until IS NOT NULL
+
+-- 3. Decide from that evidence which migrations have been applied.
 ), proven AS MATERIALIZED (
   SELECT unnest(recorded) AS version FROM here
   UNION
@@ -149,7 +160,8 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
   SELECT generate_series((SELECT coalesce(max(v), 0) + 1 FROM unnest(recorded) AS v WHERE v < version), version)
     FROM here, (SELECT DISTINCT * FROM traces) AS t
    WHERE version <> ALL (recorded)
-     AND (recorded = '{}' OR kind = 'trigger' OR kind IN ('column', 'replacement') AND version NOT IN (TABLE unfinished))
+     AND (recorded = '{}' OR kind = 'trigger'
+          OR kind IN ('column', 'replacement') AND version NOT IN (TABLE unfinished))
 ), applied AS MATERIALIZED (
   TABLE proven
   UNION
@@ -161,6 +173,8 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
    WHERE version + 1 NOT IN (TABLE unfinished)
      AND version + 1 IN (SELECT version FROM own UNION ALL
                          SELECT until FROM all_columns WHERE on_table IN (SELECT name FROM own_tables))
+
+-- 4. Sum up the schema's state in one row, for the steps below.
 ), state AS MATERIALIZED (
   SELECT here.*, recorded = '{}' AND EXISTS (SELECT FROM applied) AS unrecorded,
          NOT filled <@ bookkeeping AS has_data,
@@ -169,7 +183,7 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
          (SELECT mode() WITHIN GROUP (ORDER BY relowner) FROM own_tables)::regrole AS owner
     FROM here
 
--- What differs from the objects of the applied migrations.
+-- 5. List the objects that the applied migrations create, each with the script that creates it.
 ), expected AS MATERIALIZED (
   SELECT * FROM listed WHERE since IN (TABLE applied) AND (until <= (SELECT max(version) FROM applied)) IS NOT TRUE
 ), statements AS MATERIALIZED (
@@ -177,9 +191,13 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
     FROM migrations, jsonb_array_elements_text(texts) WITH ORDINALITY AS items (sql, n)
 ), scripts AS MATERIALIZED (
   SELECT e.n, string_agg(sql, E';\n' ORDER BY version, s.n) AS sql
-    FROM expected AS e, unnest(e.statements) AS id JOIN statements AS s USING (id) WHERE version IN (TABLE applied) GROUP BY e.n
+    FROM expected AS e, unnest(e.statements) AS id JOIN statements AS s USING (id)
+   WHERE version IN (TABLE applied) GROUP BY e.n
+
+-- 6. Compare them with the catalogue, to find changed functions, missing relations and incomplete tables.
 ), functions AS MATERIALIZED (
-  SELECT n, split_part(e.name, '(', 1) AS name, e.name AS signature, 'private' = ANY (details) AS private, oid, same, proacl
+  SELECT n, split_part(e.name, '(', 1) AS name, e.name AS signature, 'private' = ANY (details) AS private,
+         oid, same, proacl
     FROM expected AS e LEFT JOIN found_functions USING (n) WHERE kind = 'function'
 ), missing AS MATERIALIZED (
   SELECT n, kind, name FROM expected WHERE kind IN ('table', 'view', 'sequence') AND name NOT IN (SELECT name FROM own)
@@ -190,8 +208,9 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
 ), incomplete AS MATERIALIZED (
   SELECT name, string_agg('no ' || defect, ', ' ORDER BY defect) AS defects FROM defects GROUP BY name
 
--- A tool that copied the tables without any function, such as Rails' schema.rb, has also lost defaults and
--- indexes. Those tables are suspect, and like incomplete ones are created anew if nothing is lost by that.
+-- 7. Choose the tables to drop and create anew: the suspect ones, if no row and no foreign object is lost by that.
+--    An incomplete table is suspect. So are tables that a tool such as Rails' schema.rb has copied without any
+--    function, because it has also lost their defaults and indexes.
 ), suspect AS MATERIALIZED (
   SELECT t.* FROM own_tables AS t, state
    WHERE name IN (SELECT name FROM incomplete)
@@ -200,23 +219,28 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
   SELECT name FROM suspect AS t, state
    WHERE name <> ALL (filled) AND certain AND columns <@ known_columns AND NOT relrowsecurity
      AND NOT EXISTS (
-       SELECT FROM (SELECT t.oid, t.reltype UNION ALL SELECT oid, reltype FROM own WHERE kind = 'view') AS lost (oid, type)
+       SELECT FROM (SELECT t.oid, t.reltype
+                    UNION ALL SELECT oid, reltype FROM own WHERE kind = 'view') AS lost (oid, type)
               JOIN pg_depend ON refclassid = 'pg_class'::regclass AND refobjid = lost.oid
                              OR refclassid = 'pg_type'::regclass AND refobjid = lost.type
         WHERE deptype <> 'i' AND CASE classid::regclass::text
                 WHEN 'pg_attrdef' THEN false
-                WHEN 'pg_rewrite' THEN objid NOT IN (SELECT w.oid FROM pg_rewrite AS w JOIN own ON own.oid = ev_class AND kind = 'view')
+                WHEN 'pg_rewrite' THEN objid NOT IN (SELECT w.oid FROM pg_rewrite AS w
+                                                            JOIN own ON own.oid = ev_class AND kind = 'view')
                 WHEN 'pg_constraint' THEN NOT EXISTS (
                   SELECT FROM pg_constraint AS c
                    WHERE c.oid = objid AND conrelid = t.oid
                      -- NOT NULL has a row here since PostgreSQL 18. Constraint triggers are checked below.
-                     AND (contype IN ('n', 't') OR conname::text IN (SELECT name FROM all_parts WHERE on_table = t.name)))
+                     AND (contype IN ('n', 't')
+                          OR conname::text IN (SELECT name FROM all_parts WHERE on_table = t.name)))
                 WHEN 'pg_proc' THEN objid NOT IN (SELECT oid FROM found_functions)
-                WHEN 'pg_trigger' THEN (SELECT tgname::text FROM pg_trigger WHERE oid = objid) NOT IN (SELECT name FROM all_triggers)
+                WHEN 'pg_trigger' THEN (SELECT tgname::text FROM pg_trigger WHERE oid = objid)
+                                       NOT IN (SELECT name FROM all_triggers)
                 WHEN 'pg_class' THEN (SELECT relname::text FROM pg_class WHERE oid = objid)
                                      NOT IN (SELECT name FROM all_parts WHERE on_table = t.name)
                 ELSE true END)
 
+-- 8. List the obstacles, any of which forbids the repair. The numbers are those of enum repair_obstacle.
 ), obstacles (obstacle, name, script) AS (
   SELECT 1, name, NULL FROM missing WHERE name IN (SELECT name FROM found_relations)
   UNION ALL
@@ -226,19 +250,21 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
      AND (SELECT max(version) FROM applied) >= (SELECT max(since) FROM all_columns)
   UNION ALL
   SELECT 3, format('%s (%s)', name, defects),
-         format('CREATE TABLE %1$s.saved_%2$s AS TABLE %1$s.%2$s; DROP TABLE %1$s.%2$s CASCADE;', schema::regnamespace, name)
+         format('CREATE TABLE %1$s.saved_%2$s AS TABLE %1$s.%2$s; DROP TABLE %1$s.%2$s CASCADE;',
+                schema::regnamespace, name)
     FROM incomplete, state WHERE name NOT IN (TABLE droppable)
   UNION ALL
   SELECT 4, name, NULL FROM state, (SELECT name FROM missing WHERE kind = 'table' UNION ALL TABLE droppable) AS lost
    WHERE has_data AND name <> ALL (bookkeeping) AND NOT $recreate
 
--- Stubs under the names of functions that a pending migration creates.
+-- 9. Find stubs under the names of functions that a pending migration creates.
 ), stubs AS MATERIALIZED (
   SELECT DISTINCT oid, split_part(name, '(', 1) AS name FROM found_functions
    WHERE starts_with(name, 'hookonce_') AND name NOT IN (SELECT signature FROM functions)
      AND since > (SELECT coalesce(max(version), 0) FROM applied)
 
--- The first round: drop, and record the version, so that the next round does not depend on traces.
+-- 10. Plan the first round: drop those tables and stubs, and record the version, so that the next round does not
+--     depend on traces.
 ), first_round (n, label, script) AS (
   SELECT 1, 'table ' || name,
          format('LOCK %1$s; DO $$ BEGIN IF EXISTS (TABLE %1$s) THEN RAISE serialization_failure; END IF; END $$;'
@@ -259,7 +285,7 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
   SELECT 4, NULL, format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', signature) FROM state, functions
    WHERE unrecorded AND private AND oid IS NOT NULL AND proacl IS NULL AND NOT EXISTS (TABLE droppable)
 
--- The second round: run the statements of each object again, in the order of the list.
+-- 11. Plan the second round: run the statements of each missing or changed object again, in the order of the list.
 ), second_round (n, label, script) AS (
   SELECT n, kind || ' ' || name, sql FROM missing JOIN scripts USING (n)
   UNION ALL
@@ -268,7 +294,8 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
    WHERE kind = 'trigger' AND NOT EXISTS (SELECT FROM own_tables WHERE name = details[1] AND e.name = ANY (triggers))
   UNION ALL
   SELECT n, 'disabled trigger ' || e.name, format('ALTER TABLE %s ENABLE TRIGGER %s', t.name, e.name)
-    FROM expected AS e JOIN own_tables AS t ON t.name = details[1] JOIN pg_trigger ON tgrelid = t.oid AND tgname = e.name::name
+    FROM expected AS e JOIN own_tables AS t ON t.name = details[1]
+         JOIN pg_trigger ON tgrelid = t.oid AND tgname = e.name::name
    WHERE e.kind = 'trigger' AND tgenabled IN ('D', 'R')
   UNION ALL
   -- Replacing cannot change the result type or the names of parameters. After a DROP, the grants are repeated.
@@ -276,7 +303,8 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
          format('DO %L', format('BEGIN EXECUTE %1$L; EXCEPTION WHEN invalid_function_definition OR wrong_object_type'
                                 ' THEN DROP ROUTINE %2$s; EXECUTE %1$L; %3$s END',
                                 regexp_replace(sql, '^CREATE FUNCTION', 'CREATE OR REPLACE FUNCTION'), signature,
-                                (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s;', signature, grantee::regrole), ' ')
+                                (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s;',
+                                                          signature, grantee::regrole), ' ')
                                    FROM aclexplode(proacl) WHERE grantee <> 0)))
     FROM functions JOIN scripts USING (n) WHERE same IS NOT TRUE
   UNION ALL
@@ -289,16 +317,19 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
      AND (t.oid IS NULL OR NOT (SELECT atthasdef FROM pg_attribute WHERE attrelid = t.oid AND attname = 'known_as')
           OR $origins::integer = 0)
 
--- What this round creates gets the owner of the other tables, and none of a host's default grants.
+-- 12. List what the repair creates. It gets the owner of the other tables, and none of a host's default grants.
 ), created (object, catalogue) AS (
   SELECT 'TABLE ' || name, format('SELECT relacl, relowner FROM pg_class WHERE oid = %L::regclass', name)
     FROM (SELECT name FROM missing
-          UNION SELECT 'hookonce_versions' FROM state WHERE unrecorded AND 'hookonce_versions' IN (TABLE droppable)) AS relations
+          UNION SELECT 'hookonce_versions' FROM state
+                 WHERE unrecorded AND 'hookonce_versions' IN (TABLE droppable)) AS relations
   UNION ALL
   SELECT 'FUNCTION ' || signature,
          CASE WHEN private AND oid IS NULL
               THEN format('SELECT proacl, proowner FROM pg_proc WHERE oid = %L::regprocedure', signature) END
     FROM functions WHERE same IS NOT TRUE
+
+-- 13. Assemble the script of one round: the first if it has any work, and otherwise the second.
 ), is_first AS (
   SELECT EXISTS (TABLE first_round) AS is_first
 ), steps (n, label, script) AS (
@@ -316,14 +347,16 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
                    (SELECT format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', signature) FROM functions
                      WHERE private AND object = 'FUNCTION ' || signature),
                    'DO ' || quote_literal(
-                     'DECLARE role text; BEGIN FOR role IN SELECT DISTINCT coalesce(nullif(grantee, 0)::regrole::text, ''PUBLIC'')'
+                     'DECLARE role text; BEGIN FOR role IN'
+                     ' SELECT DISTINCT coalesce(nullif(grantee, 0)::regrole::text, ''PUBLIC'')'
                      ' FROM (' || catalogue || ') AS o (acl, owner), aclexplode(acl) WHERE grantee <> owner'
                      ' LOOP EXECUTE ''REVOKE ALL ON ' || object || ' FROM '' || role; END LOOP; END'))
     FROM created, state, is_first WHERE NOT is_first OR object = 'TABLE hookonce_versions'
+
+-- 14. Write the report. It shows what a changed function was, so that its author can recover the change.
 ), labels AS (
   SELECT label, row_number() OVER (ORDER BY starts_with(label, 'the record') DESC, min(n), label) AS place
     FROM steps WHERE label IS NOT NULL GROUP BY label
--- The report shows what a changed function was, so that its author can recover the change.
 ), replaced AS (
   SELECT 'function ' || name AS label, definition, sum(octet_length(definition)) OVER (ORDER BY name, oid) AS bytes
     FROM (SELECT oid, name FROM functions WHERE NOT same UNION TABLE stubs) AS changed JOIN pg_proc USING (oid),
@@ -335,6 +368,8 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
   SELECT 1000000, 'replaced the changed ' || label
                   || CASE WHEN bytes <= 48000 THEN E'. Its definition was:\n' || definition || ';' ELSE '' END
     FROM replaced
+
+-- 15. Return the first obstacle with its remedy, or else the script.
 ), obstacle AS (
   SELECT obstacle, string_agg(name, ', ' ORDER BY name) AS names, string_agg(script, ' ' ORDER BY name) AS remedy
     FROM obstacles GROUP BY obstacle ORDER BY obstacle LIMIT 1
@@ -342,8 +377,10 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
 SELECT CASE WHEN is_newer IS NOT TRUE THEN obstacle END,
        CASE WHEN is_newer THEN ''
             ELSE coalesce(names, (SELECT concat(string_agg(label, ', ' ORDER BY place) FILTER (WHERE place <= 5),
-                                                ' and ' || nullif(greatest(count(*) - 5, 0), 0) || ' more') FROM labels)) END,
-       coalesce(CASE WHEN obstacle IS NULL THEN (SELECT string_agg(script, E';\n' ORDER BY n) FROM steps) ELSE remedy END, ''),
+                                                ' and ' || nullif(greatest(count(*) - 5, 0), 0)
+                                                || ' more') FROM labels)) END,
+       coalesce(CASE WHEN obstacle IS NULL THEN (SELECT string_agg(script, E';\n' ORDER BY n) FROM steps)
+                     ELSE remedy END, ''),
        (SELECT format('SELECT array_remove(ARRAY[%s]::text[], NULL)',
                       string_agg(format('(SELECT %L FROM %s LIMIT 1)', name, oid::regclass), ', ')) FROM own_tables),
        EXISTS (TABLE missing) OR EXISTS (SELECT FROM functions WHERE same IS NOT TRUE AND private),
