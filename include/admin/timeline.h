@@ -12,7 +12,7 @@ enum {
     TIMELINE_TYPE,
     TIMELINE_STATE,
     TIMELINE_ERROR = 18,
-    TIMELINE_STEPS = 23, /* the steps in order: [{"at": ..., "what": ...}] */
+    TIMELINE_STEPS = 23, /* for timeline_steps */
     TIMELINE_PAYLOAD,
     TIMELINE_REQUEST,
     TIMELINE_VARIANTS, /* for variants_describe */
@@ -63,8 +63,8 @@ enum status timeline_subjects(struct db *db, const struct db_rows *receipts, int
 struct timeline_step {
     const char *at; /* local time: 2026-12-16 19:07:51; "" for a current state */
     const char *what;
-    const char *kind; /* see timeline_steps in timeline.sql; may be NULL */
-    /* Only for a failed attempt of a message or forward; otherwise NULL. */
+    const char *kind; /* a word from the table in timeline_steps.c, or a state; may be NULL */
+    /* Only for an attempt of a message or forward; otherwise NULL. */
     const char *error;  /* with the start of the response */
     const char *detail; /* destination, status and duration */
 };

@@ -33,6 +33,9 @@ struct view {
     const char *spare;            /* titles left out of a narrow table: "|del|att|"; may be NULL */
     const char *stand_in;         /* the title that only such a table has; may be NULL */
     const struct sql_part *parts; /* chosen at run time, as for sql_expand; may be NULL */
+    /* A column whose member of --json is what convert appends for its value; may be NULL. */
+    const struct view_column *converted;
+    void (*convert)(const char *value, struct buf *json);
 };
 
 /* Returns the number of columns. */

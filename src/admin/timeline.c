@@ -4,11 +4,9 @@
 #include "admin/events.h"
 #include "admin/states.h"
 #include "admin/timeline.sql.h"
+#include "admin/timeline_steps.sql.h"
 #include "admin/variants.h"
-#include "common/text.h"
-
-#include <json-c/json_object.h>
-#include <json-c/json_tokener.h>
+#include "timeline_steps.h"
 
 /* Scripts rely on the type of each JSON member. So "livemode" ("t" or "f"), "payload" and the times
  * that end in _at are texts, as PostgreSQL writes them. "live", "event", "received" and the like
@@ -53,18 +51,29 @@ static const struct view_column columns[] = {
     {0},
 };
 
-const struct view timeline_view = {.columns = columns, .from = timeline_from_sql};
+const struct view timeline_view = {.columns = columns,
+                                   .from = timeline_from_sql,
+                                   .converted = &columns[TIMELINE_STEPS],
+                                   .convert = timeline_steps_json};
 
 enum status timeline_load(struct db *db, const char *event_id, const char *endpoint,
                           enum timeline_form form, struct db_rows **rows)
 {
-    return attempts_select(
-        db, &timeline_view,
-        PARAMS(timeline,
-               .filters =
-                   EVENTS_FILTERS(&(struct events_filter){.endpoint = endpoint, .ids = event_id}),
-               .for_json = BOOL(form == TIMELINE_JSON), .brief = BOOL(form == TIMELINE_BRIEF)),
-        rows);
+    const struct events_filter filter = {.endpoint = endpoint, .ids = event_id};
+    struct buf types;
+    enum status status = ST_NOMEM;
+
+    *rows = NULL;
+    buf_init(&types, SQL_TEXT_MAX);
+    timeline_steps_types(form, &types);
+    if (!buf_failed(&types))
+        status = attempts_select(db, &timeline_view,
+                                 PARAMS(timeline, .filters = EVENTS_FILTERS(&filter),
+                                        .for_json = BOOL(form == TIMELINE_JSON),
+                                        .step_types = TEXT(types.data)),
+                                 rows);
+    buf_release(&types);
+    return status;
 }
 
 enum status timeline_reviews(struct db *db, const char *event_id, const char *endpoint,
@@ -120,28 +129,4 @@ enum status timeline_subjects(struct db *db, const struct db_rows *receipts, int
                         .endpoint = TEXT(db_value(receipts, row, TIMELINE_ENDPOINT)),
                         .event_id = TEXT(db_value(receipts, row, TIMELINE_EVENT))),
                     subjects);
-}
-
-static const char *member(const struct json_object *step, const char *name)
-{
-    return json_object_get_string(json_object_object_get(step, name));
-}
-
-void timeline_steps(const char *text, void (*visit)(void *self, const struct timeline_step *step),
-                    void *self)
-{
-    struct json_object *steps = json_tokener_parse(text);
-    char time[TEXT_TIME_MAX];
-
-    for (size_t i = 0; steps != NULL && i < json_object_array_length(steps); i++) {
-        const struct json_object *step = json_object_array_get_idx(steps, i);
-        const char *at = member(step, "at");
-
-        visit(self, &(struct timeline_step){.at = at != NULL ? text_time(at, time) : "",
-                                            .what = view_label(member(step, "what")),
-                                            .kind = member(step, "kind"),
-                                            .error = member(step, "error"),
-                                            .detail = member(step, "detail")});
-    }
-    json_object_put(steps);
 }

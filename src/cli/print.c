@@ -54,10 +54,14 @@ void view_print_json(const struct view *view, const struct db_rows *rows)
 
             if (c->name == NULL)
                 continue;
-            if (is_text(c->kind))
+            if (c == view->converted) {
+                view->convert(value, jsonbuild_begin(object, c->name));
+                jsonbuild_end(object);
+            } else if (is_text(c->kind)) {
                 jsonbuild_text(object, c->name, value);
-            else
+            } else {
                 jsonbuild_json(object, c->name, value);
+            }
         }
         print_json_element(&json, row == 0);
     }
