@@ -4,7 +4,8 @@
 --
 --   at      When it happened.
 --   stage   Its place among the steps that have the same time.
---   type    What happened. The table in timeline_steps.c has the wording of each type.
+--   type    What happened. The table in timeline_steps.c has the wording of each type, and a type that it
+--           lacks is never shown.
 --   facts   The values that the wording refers to, as a JSON object.
 --
 -- Some types overlap: there is a step for each failed attempt, and also one for each series of them. The caller

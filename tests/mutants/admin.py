@@ -60,7 +60,7 @@ MUTANTS = {
          ["health/test_paths.py::Paths::test_order"]),
         ("messages that no sink takes stay for ever", [("src/admin/purge.sql", "AS untaken LIMIT 5000", "AS untaken LIMIT 0")],
          ["outbox/test_expiry.py::Messages::test_site_without_sinks"]),
-        ("a dead letter has the time of viewing", [("src/admin/timeline.sql", "ELSE coalesce(failed_at, created_at) END", "ELSE now() END")],
+        ("a dead letter has the time of viewing", [("src/admin/timeline_steps.sql", "ELSE coalesce(failed_at, created_at) END", "ELSE now() END")],
          ["outbox/test_attempt_history.py::Shown::test_no_step_has_the_time_of_viewing"]),
         ("purge lowers the histogram", [("src/admin/purge.sql", "s.responses + ", "")],
          ["health/test_response_times.py::Histogram::test_purge_changes_nothing"]),
