@@ -14,7 +14,7 @@ WITH stored AS MATERIALIZED (
          :receipt_purged AS purged,
          received_at <@ (SELECT $period::tstzrange)
            AND ($keys IS NULL OR concat_ws(' ', $provider, endpoint, event_id) IN (SELECT unnest((SELECT $keys::text[]))))
-           AND (outcome = 'ignored' AND starts_with(last_error, 'given up') AND erased_at IS NULL) IS NOT TRUE AS chosen,
+           AND (outcome = 'ignored' AND :receipt_skipped AND erased_at IS NULL) IS NOT TRUE AS chosen,
          (SELECT true FROM outbox
            WHERE (source_provider, source_endpoint, source_event_id, sink) = ($provider, endpoint, event_id, $rules #>> '{0,sink}')
            LIMIT 1) IS TRUE AS forwarded,

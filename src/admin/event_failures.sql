@@ -9,8 +9,8 @@
 -- chosen: failure_filter failure_columns
 
 -- name: receipt_has_error
--- This row of webhook_inbox is unprocessed after a failure. 'given up' is CODE_SKIPPED, which outlasts a retry.
-(processed_at IS NULL AND NOT starts_with(last_error, 'given up'))
+-- This row of webhook_inbox is unprocessed after a failure. A skip's note outlasts a retry, but is no error.
+(processed_at IS NULL AND NOT :receipt_skipped)
 
 -- name: failure_open_until
 -- The latest time at which a receipt can have resolved this row of webhook_failures.

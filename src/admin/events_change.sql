@@ -17,7 +17,7 @@
  AND ($cause::text IS NULL OR (processed_at IS NULL OR $states = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
  AND CASE WHEN $extra_kind = 'finished' AND processed_at IS NOT NULL
           THEN NOT :receipt_purged AND ($states <> 'ignored' OR last_error IS NULL OR :receipt_filtered
-                                    OR $ids IS NOT NULL AND starts_with(last_error, 'given up'))
+                                    OR $ids IS NOT NULL AND :receipt_skipped)
           WHEN $extra_kind = 'held' AND :receipt_held THEN true
           ELSE :receipt_failed END)
 

@@ -1,6 +1,8 @@
 -- Expressions and conditions that the statements of several modules share. A statement refers to one as :name
 -- (admin/sql.h). Each can be used as an operand without further parentheses.
 
+-- import: inbox/receipt_codes.sql
+
 -- name: iso_time_format
 -- The format in which to_char writes a UTC time for JSON: 2026-12-16T17:07:51Z.
 'YYYY-MM-DD"T"HH24:MI:SS"Z"'
@@ -74,6 +76,10 @@ hookonce_receipt_state(processed_at, outcome, available_at, attempts, last_error
 -- name: receipt_has_content
 -- purge has something to remove. An UPDATE by hand may have removed the payload, and left the raw body.
 (NOT :receipt_purged OR raw_body IS NOT NULL)
+
+-- name: receipt_skipped
+-- See inbox/receipt_codes.sql.
+-- include: has_skip_code
 
 -- name: receipt_filtered
 -- The endpoint's livemode or account setting excluded the event. The texts are codes (inbox/receipt_codes.h).

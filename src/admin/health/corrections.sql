@@ -24,7 +24,7 @@
     FROM (SELECT recent.*, filters FROM recent, LATERAL (
                  SELECT filters FROM hookonce_filtering AS f
                   WHERE (f.provider, f.endpoint, f.event_id) = (recent.provider, recent.endpoint, recent.event_id) OFFSET 0) AS stored
-           WHERE section IN (SELECT section FROM sinks) AND NOT test AND starts_with(last_error, 'given up') IS NOT TRUE
+           WHERE section IN (SELECT section FROM sinks) AND NOT test AND :receipt_skipped IS NOT TRUE
           OFFSET 0) AS e
          JOIN sinks USING (section)
    WHERE NOT (filters -> sink <@ filter AND filter <@ (filters -> sink))

@@ -98,7 +98,7 @@ WITH RECURSIVE sections AS (
    -- A backfill leaves out a skipped event, and unreached.sql reports one that has got nowhere.
      AND NOT EXISTS (SELECT FROM webhook_inbox AS e
                       WHERE (provider, endpoint, event_id) = (m.provider, m.endpoint, m.event_id)
-                        AND (starts_with(last_error, 'given up') OR :receipt_unreached))
+                        AND (:receipt_skipped OR :receipt_unreached))
    UNION ALL
   -- An empty list or a null still shows that the path exists.
   (SELECT 'value', place, CASE jsonb_typeof(node) WHEN 'object' THEN '{...}' ELSE left(coalesce(node #>> '{}', 'null'), 1100) END,
