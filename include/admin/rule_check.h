@@ -9,6 +9,8 @@
 #include "http/web.h"
 
 #define RULE_GUIDE "the guide \"Keep your route's URL\""
+/* For a user who has given another URL than the endpoint's. Takes its name and its path. */
+#define RULE_USE_PATH "To test endpoint %s, give its public URL, which ends with %s"
 /* The words of every report about requests that the front has passed on. */
 #define RULE_BYPASS "the shop gets such requests directly, and duplicates are not being dropped"
 

@@ -175,6 +175,10 @@ enum status cmd_elsewhere(struct db *db, enum status status, const char *more) M
 
 /* Returns the words with which a suggested command begins: "sudo hookonce" if this one did. */
 const char *cmd_program(void) MUST_CHECK;
+/* Returns whether to suggest sudo, because this user may not read the file. */
+bool cmd_needs_sudo(const char *path) MUST_CHECK;
+/* Reports the error that conf_load gave for the file at path, and returns status. */
+enum status cmd_conf_fail(enum status status, const char *path, const char *error);
 
 /* Reads the configuration, from --config or where conf_find says, with the secrets of need.
  * Mistakes are reported on stderr; a mistake in one endpoint or sink leaves the rest usable. */

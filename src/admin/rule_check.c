@@ -210,13 +210,20 @@ static void classify_other(const struct conf_endpoint *e, const char *url, int c
                                 ? ". The check went to the forward's loopback address: if the "
                                   "provider calls another, add url = https://... to the endpoint"
                                 : "";
+    const bool is_like_route = code < 300 || code == 400 || code == 422;
 
-    if (code == 200 && e->rule == RULE_FRONT && is_front_damaged(url))
+    if (e->rule == RULE_NONE && conf_has_path(e))
+        conclude(result, is_like_route ? RULE_DEGRADED : RULE_BLOCKS,
+                 "not active, and none is declared: this URL is your application's route, where a "
+                 "POST got %d. " RULE_USE_PATH ". If you did add a rule for this URL, repair or "
+                 "remove it at once: see " RULE_GUIDE,
+                 code, e->name, e->path);
+    else if (code == 200 && e->rule == RULE_FRONT && is_front_damaged(url))
         conclude(result, RULE_BLOCKS,
                  RULE_FRONT_FILE
                  " is empty or damaged, so payments may be lost: copy it "
                  "again, or remove the rule. Then check the orders since hookonce's last event");
-    else if (code < 300 || code == 400 || code == 422)
+    else if (is_like_route)
         conclude(
             result, RULE_DEGRADED,
             "not active: a POST got %d, but not from hookonce, so " RULE_BYPASS ". Check %s"

@@ -119,6 +119,20 @@ static void warn_of_errors(const struct conf *conf)
         cmd_warn("%s", wrong);
 }
 
+bool cmd_needs_sudo(const char *path)
+{
+    return audience_get() == AUDIENCE_TERMINAL && geteuid() != 0 && access(path, R_OK) != 0 &&
+           errno == EACCES;
+}
+
+enum status cmd_conf_fail(enum status status, const char *path, const char *error)
+{
+    (void)cmd_fail(status, "%s", error);
+    if (cmd_needs_sudo(path))
+        cmd_warn("or run the command with sudo");
+    return status;
+}
+
 enum status cmd_conf_quietly(const char *path, enum conf_need need, struct conf **out)
 {
     const struct conf_lookup lookup = {.need = need};
@@ -128,9 +142,7 @@ enum status cmd_conf_quietly(const char *path, enum conf_need need, struct conf 
     path = conf_choose(path, found);
     status = conf_load(path, &lookup, out, error);
     if (status != ST_OK)
-        (void)cmd_fail(status, "%s", error);
-    if (status == ST_CONF && geteuid() != 0 && access(path, F_OK) == 0 && access(path, R_OK) != 0)
-        cmd_warn("or run the command with sudo");
+        (void)cmd_conf_fail(status, path, error);
     if (*out == NULL)
         return status;
     if (status == ST_OK && (*out)->log != NULL)

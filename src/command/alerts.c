@@ -102,7 +102,7 @@ static enum status run_alerts(struct command *c)
     if (status != ST_NOMEM && c->value[PRINT] != NULL)
         return print_alerts(c, status == ST_OK ? NULL : error);
     if (status == ST_NOMEM || (status != ST_OK && c->conf->alerts.configured == 0))
-        return cmd_fail(status, "%s", error);
+        return cmd_conf_fail(status, conf_choose(c->config, found), error);
     if (c->conf->alerts.configured > 0)
         status = send_alerts(c, status == ST_OK ? NULL : error);
     else if (c->conf->unknown != NULL) /* perhaps a misspelled [alerts] */

@@ -52,7 +52,8 @@ const struct cmd cmd_causes = {
     .name = "causes",
     .summary = "list current problems and how to fix them",
     .text = "Lists the findings of status --check, most severe first, each with its remedy.\n"
-            "Similar failures are grouped into one cause.",
+            "Similar failures are grouped into one cause. The guide reference/findings.md\n"
+            "explains each finding; hookonce help --all says where the guides are.",
     .options = options,
     .needs = CMD_URL | CMD_DB | CMD_JSON,
     .seconds = 60,

@@ -1,10 +1,14 @@
 #include "cli/cmd.h"
+#include "common/user.h"
 #include "conf/paste_error.h"
 #include "conf/placeholder.h"
 #include "conf/tenant.h"
 #include "reconcile/reconcile.h"
 
 #include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 static enum status config_explain(const struct command *c)
 {
@@ -77,13 +81,68 @@ static void warn_of_channels(const struct conf_alerts *alerts)
     }
 }
 
-static enum status print_settings(struct conf *conf)
+/* The configuration as the services' user reads it. Zeroed unless root has switched to that user.
+ */
+struct service_view {
+    struct conf *conf;          /* NULL if it is unusable */
+    char error[CONF_ERROR_MAX]; /* why it is unusable */
+    bool is_certain;            /* that the responder reads this file as this user */
+};
+
+/* Root can read files that the services cannot, so it switches to their user for good, and reads
+ * the configuration again. Any other owner than root may only be the file's author, and a file
+ * in a closed directory may be a draft. */
+static void read_as_service(const char *path, struct service_view *view)
+{
+    const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
+    char user[USER_NAME_MAX];
+    struct stat st;
+
+    if (geteuid() != 0 || stat(path, &st) != 0 || !S_ISREG(st.st_mode) ||
+        !user_of_file(path, user) || !user_become(user))
+        return;
+    view->is_certain = st.st_uid == 0 && access(path, F_OK) == 0;
+    if (conf_load(path, &lookup, &view->conf, view->error) != ST_OK) {
+        conf_free(view->conf);
+        view->conf = NULL;
+    }
+}
+
+static bool has_error(const struct conf *conf, const char *error)
+{
+    const char *own;
+
+    for (int n = 0; (own = conf_error_at(conf, n)) != NULL; n++) {
+        if (strcmp(own, error) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Reports the errors that only the services' user has. They are warnings as long as events can be
+ * received, because reconcile, dispatch and the alerts may have files of another user. */
+static enum status report_service_errors(const struct service_view *view, const struct conf *shown)
+{
+    const bool receives = view->conf != NULL && conf_can_receive(view->conf);
+    const bool fails = view->is_certain && !receives;
+    const char *prefix = fails ? "" : "warning: ", *wrong;
+
+    if (view->conf == NULL && view->error[0] != '\0')
+        cmd_warn("%s%s", prefix, view->error);
+    for (int n = 0; view->conf != NULL && (wrong = conf_error_at(view->conf, n)) != NULL; n++) {
+        if (!has_error(shown, wrong))
+            cmd_warn("%s%s", prefix, wrong);
+    }
+    return fails ? ST_CONF : ST_OK;
+}
+
+static enum status print_settings(struct conf *conf, const struct service_view *view)
 {
     struct buf out;
 
     warn_of_credentials(conf);
     warn_of_tenants(conf);
-    warn_of_channels(&conf->alerts);
+    warn_of_channels(view->conf != NULL ? &view->conf->alerts : &conf->alerts);
     buf_init(&out, 1 << 20);
     conf_print(conf, &out);
     if (!buf_failed(&out) && out.len > 0)
@@ -95,10 +154,26 @@ static enum status print_settings(struct conf *conf)
     return ST_OK;
 }
 
-static enum status print_conf(struct command *c)
+static enum status report(struct conf *conf, const struct service_view *view)
 {
     char why[DB_WHY_MAX] = "";
     const char *wrong;
+    enum status status = ST_OK;
+
+    if (!db_readable(conf->database, why))
+        status = cmd_fail(ST_CONF, "%s: database: %s", conf->source, why);
+    else if (conf_can_receive(conf))
+        status = print_settings(conf, view);
+    /* The errors come last, because the settings fill more than a screen. */
+    for (int n = 0; (wrong = conf_error_at(conf, n)) != NULL; n++)
+        status = cmd_fail(ST_CONF, "%s", wrong);
+    return report_service_errors(view, conf) == ST_OK ? status : ST_CONF;
+}
+
+static enum status print_conf(struct command *c)
+{
+    struct service_view view = {0};
+    char found[CONF_PATH_MAX];
     enum status status;
 
     if (c->count > 0)
@@ -106,13 +181,13 @@ static enum status print_conf(struct command *c)
     status = cmd_conf_quietly(c->config, CONF_ALL_SECRETS, &c->conf);
     if (status != ST_OK)
         return status;
-    if (!db_readable(c->conf->database, why))
-        status = cmd_fail(ST_CONF, "%s: database: %s", c->conf->source, why);
-    else if (conf_can_receive(c->conf))
-        status = print_settings(c->conf);
-    /* The errors come last, because the settings fill more than a screen. */
-    for (int n = 0; (wrong = conf_error_at(c->conf, n)) != NULL; n++)
-        status = cmd_fail(ST_CONF, "%s", wrong);
+    read_as_service(conf_choose(c->config, found), &view);
+    /* An error that only root has, such as a path that begins with ~/, does not count. */
+    if (view.conf != NULL && conf_error_at(view.conf, 0) == NULL)
+        status = report(view.conf, &view);
+    else
+        status = report(c->conf, &view);
+    conf_free(view.conf);
     return status;
 }
 
@@ -121,6 +196,7 @@ const struct cmd cmd_config = {
     .args = "[KEY...]",
     .summary = "validate the configuration and print the effective settings",
     .text = "Secrets are masked. Exits with 3 if the configuration is invalid.\n"
+            "With sudo, also checks that the services' user can read the files.\n"
             "config KEY describes one key; config keys describes all of them.",
     .needs = CMD_CONFIG,
     .run = print_conf,

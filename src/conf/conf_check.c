@@ -587,6 +587,20 @@ static void note_sandbox(struct conf_reader *r)
             "except in hookonce's systemd unit, the responder runs without its sandbox, because drain makes it run a command. To keep the sandbox, set drain = off, and send from cron or hookonce dispatch");
 }
 
+/* A shared host may run the responder as a user with whom the file's owner can share no group. */
+static void report_exposed(struct conf_reader *r, const struct stat *st)
+{
+    const bool may_lack_group = st->st_uid != 0 && geteuid() != 0 && st->st_uid != geteuid();
+    char advice[CONF_ADVICE_MAX];
+
+    conf_error(r, 0, "contains a secret and is world-readable: %s%s",
+               conf_mode_advice(r, st, advice),
+               may_lack_group && audience_get() == AUDIENCE_TERMINAL
+                   ? ". If the host does not allow that, remove the file and use SetEnv "
+                     "DATABASE_URL and SetEnv STRIPE_WEBHOOK_SECRET in .htaccess"
+                   : "");
+}
+
 void conf_check(struct conf_reader *r)
 {
     struct conf *conf = r->target.conf;
@@ -603,15 +617,7 @@ void conf_check(struct conf_reader *r)
     note_sandbox(r);
     if (r->file != NULL && fstat(fileno(r->file), &st) == 0 && (st.st_mode & S_IROTH) != 0 &&
         (conf->holds_secret || exposes_endpoint_secret(conf, &st)))
-        conf_error(
-            r, 0, "contains a secret and is world-readable: %s",
-            st.st_uid == geteuid()
-                ? ADVICE("chmod 600 it", "set its mode to 600")
-                : ADVICE(
-                      "chmod 640 it and chgrp it to the web server's group. If the host does not "
-                      "allow that, remove the file and use SetEnv DATABASE_URL and SetEnv "
-                      "STRIPE_WEBHOOK_SECRET in .htaccess",
-                      "give it mode 640 and the web server's group"));
+        report_exposed(r, &st);
     for (int i = 0; i < conf->count && r->status == ST_OK; i++) {
         r->target.endpoint = &conf->endpoints[i];
         check_endpoint(r, &conf->endpoints[i]);

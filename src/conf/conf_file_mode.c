@@ -1,10 +1,15 @@
 /* The one rule for the mode of a file that the configuration names: a secret must not be
  * world-readable. Public keys and certificates may be, unless anybody could also replace them. */
+#include "common/audience.h"
 #include "common/pem.h"
+#include "common/user.h"
 #include "conf_keys.h"
 #include "provider/credential.h"
 
+#include <grp.h>
+#include <pwd.h>
 #include <string.h>
+#include <unistd.h>
 
 #define BLANKS " \t\r\n"
 
@@ -46,4 +51,66 @@ const char *conf_mode_problem(const struct stat *st, enum conf_holds holds, cons
         return conf_has_private_key(text) ? "world-readable, and has a private key"
                                           : "world-readable";
     return (st->st_mode & S_IWOTH) != 0 ? "world-writable" : NULL;
+}
+
+const char *conf_reader_user(const struct conf_reader *r, char name[USER_NAME_MAX])
+{
+    if (geteuid() == 0 && r->file != NULL && user_of_file(r->target.conf->source, name))
+        return name;
+    return user_name(name);
+}
+
+/* Writes a file's owner and group as chown takes them. */
+static void name_owners(const struct stat *st, char owner[USER_NAME_MAX], char group[USER_NAME_MAX])
+{
+    const struct passwd *user = getpwuid(st->st_uid);
+    const struct group *members = getgrgid(st->st_gid);
+
+    if (user != NULL)
+        snprintf(owner, USER_NAME_MAX, "%s", user->pw_name);
+    else
+        snprintf(owner, USER_NAME_MAX, "%lu", (unsigned long)st->st_uid);
+    if (members != NULL)
+        snprintf(group, USER_NAME_MAX, "%s", members->gr_name);
+    else
+        snprintf(group, USER_NAME_MAX, "%lu", (unsigned long)st->st_gid);
+}
+
+/* Returns the private mode with which a configuration keeps its intended readers, or 0 if the file
+ * does not show who they are. */
+static unsigned private_mode(const struct stat *conf)
+{
+    if (conf->st_uid == 0 && conf->st_gid != 0)
+        return 0640;
+    if ((conf->st_mode & S_IROTH) != 0)
+        return 0;
+    return (conf->st_mode & S_IRGRP) != 0 ? 0640 : 0600;
+}
+
+/* The services can read the configuration, so they can read a file with its owners and its mode. */
+const char *conf_mode_advice(const struct conf_reader *r, const struct stat *st,
+                             char advice[CONF_ADVICE_MAX])
+{
+    char owner[USER_NAME_MAX], group[USER_NAME_MAX];
+    struct stat conf = {0};
+    const unsigned mode =
+        r->file != NULL && fstat(fileno(r->file), &conf) == 0 ? private_mode(&conf) : 0;
+
+    name_owners(mode != 0 ? &conf : st, owner, group);
+    if (mode == 0 && audience_get() == AUDIENCE_BROWSER) /* this process is one of the services */
+        return st->st_uid == geteuid() ? "set its mode to 600"
+                                       : "give it mode 640 and the web server's group";
+    if (mode == 0)
+        snprintf(advice, CONF_ADVICE_MAX,
+                 "chmod 600 it only if the responder runs as %s; otherwise chgrp it to the "
+                 "responder's group and chmod 640 it",
+                 owner);
+    else if (st->st_uid == conf.st_uid && (mode == 0600 || st->st_gid == conf.st_gid))
+        snprintf(advice, CONF_ADVICE_MAX, ADVICE("chmod %o it", "set its mode to %o"), mode);
+    else
+        snprintf(advice, CONF_ADVICE_MAX,
+                 ADVICE("chown %s:%s it and chmod %o it",
+                        "give it the owner %s, the group %s and mode %o"),
+                 owner, group, mode);
+    return advice;
 }

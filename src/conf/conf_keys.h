@@ -9,6 +9,7 @@
 #ifndef HOOKONCE_CONF_KEYS_H
 #define HOOKONCE_CONF_KEYS_H
 
+#include "common/user.h"
 #include "conf/conf.h"
 #include <stdio.h>
 #include <sys/stat.h>
@@ -187,6 +188,14 @@ bool conf_has_private_key(const char *text) MUST_CHECK;
 /* Returns "world-readable" or "world-writable", with any detail, if a file with that text must not
  * have its mode; else NULL. */
 const char *conf_mode_problem(const struct stat *st, enum conf_holds holds, const char *text);
+#define CONF_ADVICE_MAX 256
+/* Says how to make a file private so that the services can read it. Returns advice or a constant.
+ */
+const char *conf_mode_advice(const struct conf_reader *r, const struct stat *st,
+                             char advice[CONF_ADVICE_MAX]);
+/* Names the user who must be able to read the secrets: that of this process or, for root, that of
+ * the configuration file. */
+const char *conf_reader_user(const struct conf_reader *r, char name[USER_NAME_MAX]);
 
 /* Resolves a literal, env:NAME or file:PATH into text, which has room bytes. what: the key's name.
  * Returns false after recording an error. */

@@ -73,28 +73,45 @@ const char *conf_read_file(const char *path, enum conf_holds holds, struct buf *
     return problem;
 }
 
+/* error: the errno of opening the file. */
+static void report_unreadable(struct conf_reader *r, const char *what,
+                              const struct conf_secret *written, int error)
+{
+    const char *path = conf_file_of(written->text),
+               *fix = "use an absolute path to an existing file";
+    char absolute[CONF_PATH_MAX], user[USER_NAME_MAX], advice[CONF_ADVICE_MAX];
+    const bool found = conf_absolute_path(path, absolute);
+    struct stat st;
+
+    if (found && error == EACCES)
+        fix = stat(absolute, &st) == 0 ? conf_mode_advice(r, &st, advice)
+                                       : "move it to a directory that this user can enter";
+    conf_key_error(r, what, written->line,
+                   "%s: the file \"%s\" cannot be read (%s): to make it readable by %s, %s", what,
+                   path, found ? strerror(error) : "not an absolute path",
+                   conf_reader_user(r, user), fix);
+}
+
 static bool read_secret_file(struct conf_reader *r, const char *what, enum conf_holds holds,
                              const struct conf_secret *written, size_t max, struct buf *text)
 {
     const char *path = conf_file_of(written->text), *problem;
-    char absolute[CONF_PATH_MAX];
+    char absolute[CONF_PATH_MAX], advice[CONF_ADVICE_MAX];
     bool found;
+    int error;
     FILE *file;
-    struct stat st;
+    struct stat st = {0};
 
     found = conf_absolute_path(path, absolute);
     file = found ? fopen(absolute, "r") : NULL;
+    error = errno;
     /* ~/ depends on the user */
-    if (found && file == NULL && (errno == EACCES || path[0] == '~'))
+    if (found && file == NULL && (error == EACCES || path[0] == '~'))
         conf_note_inaccessible(r, what);
     if (found)
         conf_track_file(r->target.conf, absolute, file);
     if (file == NULL) {
-        conf_key_error(r, what, written->line,
-                       "%s: the file \"%s\" cannot be read (%s): use an absolute path, and make it "
-                       "readable by %s",
-                       what, path, found ? strerror(errno) : "not an absolute path",
-                       user_name((char[USER_NAME_MAX]){0}));
+        report_unreadable(r, what, written, error);
         return false;
     }
     problem = conf_read_text(file, holds, max, text);
@@ -107,10 +124,10 @@ static bool read_secret_file(struct conf_reader *r, const char *what, enum conf_
     else if ((problem = fstat(fileno(file), &st) != 0
                             ? "world-readable"
                             : conf_mode_problem(&st, holds, text->data)) != NULL)
-        conf_key_error(r, what, written->line,
-                       ADVICE("%s: the file \"%s\" is %s: chmod %s it",
-                              "%s: the file \"%s\" is %s: set its mode to %s"),
-                       what, path, problem, conf_is_public(holds, text->data) ? "644" : "600");
+        conf_key_error(r, what, written->line, "%s: the file \"%s\" is %s: %s", what, path, problem,
+                       conf_is_public(holds, text->data)
+                           ? ADVICE("chmod 644 it", "set its mode to 644")
+                           : conf_mode_advice(r, &st, advice));
     fclose(file);
     return problem == NULL;
 }

@@ -123,8 +123,10 @@ static void check_named(enum db_file file, struct db_files *files)
                  keyword, path, user_name(user), why);
     } else if (file == DB_FILE_PASSWORDS && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
                (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-        snprintf(files->problem, sizeof(files->problem),
-                 "%s: %.160s is ignored unless it has mode 600", keyword, path);
+        snprintf(
+            files->problem, sizeof(files->problem),
+            "%s: %.160s is ignored unless it has mode 600 and belongs to the user who connects",
+            keyword, path);
     }
 }
 

@@ -8,10 +8,24 @@
 #include <stdio.h>
 #include <unistd.h>
 
+/* The exit statuses of a shell that cannot run a program. */
+enum { SHELL_NOT_EXECUTABLE = 126, SHELL_NOT_FOUND = 127 };
+
 static bool fail(char *error, const char *why)
 {
     text_clean(error, ALERT_ERROR_MAX, why, ALERT_ERROR_MAX, 0);
     return false;
+}
+
+static bool fail_without_sendmail(char *error, const struct sink_result *result)
+{
+    char why[ALERT_ERROR_MAX];
+
+    snprintf(why, sizeof(why),
+             "%s. Set smtp = smtps://USER:PASSWORD@HOST and from = ADDRESS in [alerts], or install "
+             "a mail server that has sendmail",
+             result->error);
+    return fail(error, why);
 }
 
 static struct conf_sink sink_for(const struct conf_alerts *conf, const struct conf_channel *channel)
@@ -49,6 +63,9 @@ static bool send_to_sink(const struct alert_message *m, const char *id, const st
             continue;
     }
     sink_pool_free(pool);
+    if (m->conf->channels[m->channel].type == CHANNEL_EMAIL &&
+        (result.status == SHELL_NOT_FOUND || result.status == SHELL_NOT_EXECUTABLE))
+        return fail_without_sendmail(error, &result);
     return result.delivered || fail(error, result.error);
 }
 

@@ -9,8 +9,10 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_CONFIG_OUTDATED] =
         {"config_outdated", "outdated", "configuration", REMEDY_CONFIG,
          "correct the error; if the process lacks a variable or an option, restart it with that"},
-    [FINDING_SECRET_FILE] = {"secret_file", "unusable", NULL, REMEDY_CONFIG,
-                             "restore the file with mode 600 or 640, or correct its path"},
+    [FINDING_SECRET_FILE] =
+        {"secret_file", "unusable", NULL, REMEDY_CONFIG,
+         "restore the file, or correct its path; it needs mode 640 and the responder's group, "
+         "or mode 600 and the responder's user as its owner"},
     [FINDING_SECRET_EMPTY] = {"secret_empty", "unusable", NULL, REMEDY_CONFIG,
                               "fill in the value, or remove the line if it is not needed"},
     [FINDING_SECRET_PLACEHOLDER] =
@@ -167,8 +169,10 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                 "fix the receiver, or its setting in [alerts]"},
     [FINDING_ALERTS_STALE] = {"alerts_stale", "stale", "alerts", REMEDY_ALERTS,
                               "check the cron job or timer that sends alerts"},
-    [FINDING_ARCHIVE_OUTDATED] = {"archive_outdated", "outdated", "archive", REMEDY_DOCTOR,
-                                  "upload the update of a newer archive"},
+    [FINDING_ARCHIVE_OUTDATED] =
+        {"archive_outdated", "outdated", "archive", REMEDY_DOCTOR,
+         "look for a newer archive where you got this one, and upload its update as the guide upgrading.md describes; "
+         "if there is none, ask for a new build. hookonce keeps working meanwhile"},
     [FINDING_CRON_ERROR] =
         {"cron_error", "failing", "archive", REMEDY_DOCTOR,
          "correct this; the cron job looks again within 15 minutes, or at its next run"},

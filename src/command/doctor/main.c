@@ -19,6 +19,9 @@ static enum status switch_user(struct doctor *d, const struct command *c, const 
     char found[USER_NAME_MAX];
     const char *name = c->value[USER];
 
+    if (cmd_needs_sudo(path))
+        doctor_report(d, DOCTOR_NOTE, "configuration",
+                      "you may not read %s: run the command with sudo", path);
     if (geteuid() != 0)
         return ST_OK;
     if (name == NULL && user_of_file(path, found))

@@ -185,6 +185,19 @@ static void check_key_source(struct doctor *d, const struct conf_endpoint *e)
         doctor_report(d, DOCTOR_FAILED, "keys", "%s", error);
 }
 
+static void report_unmatched(struct doctor *d, const struct conf *conf)
+{
+    const struct conf_endpoint *e = conf->endpoints;
+
+    if (conf->count == 1 && e->wrong == NULL && conf_has_path(e))
+        doctor_report(d, DOCTOR_FAILED, "address", "no endpoint matches this URL. " RULE_USE_PATH,
+                      e->name, e->path);
+    else
+        doctor_report(
+            d, DOCTOR_FAILED, "address",
+            "no endpoint matches this URL: it must end with one of the endpoints' paths above");
+}
+
 static void check_endpoint_url(struct doctor *d, const struct conf *conf, const char *url)
 {
     const struct conf_endpoint *e = conf_route_url(conf, url);
@@ -193,9 +206,7 @@ static void check_endpoint_url(struct doctor *d, const struct conf *conf, const 
     if (e != NULL && e->wrong == NULL && e->has_tenants)
         e = tenant_at(e, conf_url_path(conf, url), &tenant) == ST_OK ? &tenant->endpoint : NULL;
     if (e == NULL)
-        doctor_report(
-            d, DOCTOR_FAILED, "address",
-            "no endpoint matches this URL: correct the URL or the endpoint's path setting");
+        report_unmatched(d, conf);
     else if (e->wrong != NULL)
         doctor_report(d, DOCTOR_NOTE, "address", "cannot sign a test event for endpoint %s",
                       e->name);

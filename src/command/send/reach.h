@@ -5,8 +5,7 @@
 
 #include "admin/rule_check.h"
 
-#define REACH_NO_RULE                                                                              \
-    "this is a forward's route, and no rule sends its requests to hookonce: see " RULE_GUIDE
+#define REACH_NO_RULE "this is a forward's route, and no rule sends its requests to hookonce"
 
 /* Returns the forward whose route has this URL, or NULL. The forward itself may call the route at
  * an internal address. */

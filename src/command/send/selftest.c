@@ -290,9 +290,27 @@ static enum status end_unsigned(enum status error, int64_t began, bool json)
     return passed ? ST_OK : cmd_fail(ST_REFUSED, "no working endpoint has this URL");
 }
 
+/* foreign: what the response alone suggests. */
+static void explain_foreign(const struct signer *signer, const char *url, int code,
+                            const char *foreign)
+{
+    const struct conf_sink *forward = reach_forward(signer->conf, url);
+    const struct conf_endpoint *e = forward != NULL ? forward->forwarded : signer->endpoint;
+    const bool has_path = e != NULL && conf_has_path(e);
+
+    if (forward != NULL && has_path && e->rule == RULE_NONE)
+        cmd_warn("%d: " REACH_NO_RULE ". " RULE_USE_PATH, code, e->name, e->path);
+    else if (forward != NULL)
+        cmd_warn("%d: " REACH_NO_RULE ": see " RULE_GUIDE, code);
+    else if (has_path && conf_route_url(signer->conf, url) == NULL)
+        cmd_warn("%d: %s. " RULE_USE_PATH, code, foreign, e->name, e->path);
+    else
+        cmd_warn("%d: %s", code, foreign);
+}
+
 /* An application with the same secret would act on a signed event, so an unsigned request must
  * first show that hookonce responds. */
-static enum status require_hookonce(struct trial *t, bool is_route, bool json)
+static enum status require_hookonce(struct trial *t, const struct signer *signer, bool json)
 {
     struct web_response response;
     const int64_t began = clock_ms();
@@ -307,7 +325,7 @@ static enum status require_hookonce(struct trial *t, bool is_route, bool json)
         return scheme_can_sign(t->policy) ? ST_OK : end_unsigned(error, began, json);
     snprintf(t->got, sizeof(t->got), "%d, but not from hookonce", response.code);
     print_only_result(false, t->got, began, json);
-    cmd_warn("%d: %s", response.code, is_route ? REACH_NO_RULE : foreign);
+    explain_foreign(signer, t->url, response.code, foreign);
     return cmd_fail(ST_REFUSED, "hookonce does not respond at this URL, so no event was sent");
 }
 
@@ -337,7 +355,7 @@ static enum status test_url(const struct command *c, struct signer *signer)
     struct trial trial = {.url = c->args[0],
                           .policy = &signer->policy,
                           .may_be_route = is_route || signer->endpoint == NULL};
-    enum status status = require_hookonce(&trial, is_route, c->json);
+    enum status status = require_hookonce(&trial, signer, c->json);
 
     if (status != ST_OK || !scheme_can_sign(&signer->policy))
         return status;

@@ -1,5 +1,7 @@
 #include "server_errors.h"
 
+#include "command/setup/servers.h"
+#include "common/audience.h"
 #include "http/own_response.h"
 
 #include <string.h>
@@ -24,6 +26,14 @@
 #define FIREWALL                                                                                   \
     "a firewall rejects text that ordinary orders contain, so such events are lost: " EXEMPT       \
     ", or from its other firewall, because forwards carry the same text"
+#define NOT_ROUTED "the web server does not route this path to hookonce"
+#define ON_A_SERVER                                                                                \
+    "With nginx, " WEB_NGINX_STEP                                                                  \
+    ", and reload nginx. With Apache or lighttpd, run sudo hookonce setup --start"
+#define USE_CGI_BIN                                                                                \
+    "On shared hosting, the URL must include cgi-bin/hookonce.fcgi, and the site's rewrite rules " \
+    "must not apply there"
+#define NO_CGI "CGI is disabled in this directory: use cgi-bin, or the .htaccess from httpd-conf"
 
 struct meaning {
     int code;
@@ -40,11 +50,6 @@ static const struct meaning meanings[] = {
     {400, "the site has rejected the request: " OWN_ROUTE},
     {401, "the web server requires authentication: disable it for this URL; but " OWN_ROUTE},
     {403, FILTER},
-    {404, "the web server does not route this path to hookonce: see "
-          "the guide Installation. On shared hosting, the URL must include "
-          "hookonce.fcgi in a CGI directory such as cgi-bin, and the site's rewrite rules must "
-          "not apply there: see the guide Shared hosting"},
-    {405, "CGI is disabled in this directory: use cgi-bin, or the .htaccess from httpd-conf"},
     {406, FILTER},
     {413, TOO_LONG},
     {500, "the web server cannot run hookonce.fcgi: see its error log. Set mode "
@@ -65,6 +70,11 @@ static const char *explain(const struct web_response *response, enum peculiarity
         return TOO_LONG;
     if (peculiarity == PECULIAR_TEXT && response->code != 429 && response->code < 502)
         return FIREWALL;
+    if (response->code == 404)
+        return ADVICE(NOT_ROUTED ". " ON_A_SERVER ". " USE_CGI_BIN,
+                      NOT_ROUTED ": see the guide Installation. " USE_CGI_BIN);
+    if (response->code == 405) /* a static page has got the POST */
+        return ADVICE(NOT_ROUTED ". " ON_A_SERVER ". On shared hosting, " NO_CGI, NO_CGI);
     for (size_t i = 0; i < ARRAY_LEN(meanings); i++)
         if (meanings[i].code == response->code)
             return meanings[i].says;

@@ -224,8 +224,38 @@ static enum status trigger_run(struct command *c)
     return status;
 }
 
+/* Prints the command for each provider that has a sample of a type, and returns whether any has. */
+static bool suggest_providers(const char *type)
+{
+    const struct sample_file *file;
+    int count = 0;
+
+    for (size_t n = 0; (file = sample_file_at(n)) != NULL; n++) {
+        if (!sample_exists(file->provider, type))
+            continue;
+        if (count++ == 0)
+            cmd_warn("%s is an event type, and its provider must come first:", type);
+        fprintf(stderr, "  %s trigger %s %s\n", cmd_program(), file->provider, type);
+    }
+    return count > 0;
+}
+
+/* Returns whether the provider is unknown, omitted, or given after the type. With --endpoint and a
+ * type, its name only chooses the samples. */
+static bool lacks_provider(const struct command *c)
+{
+    if (c->count == 0 || preset_find(c->args[0]) != NULL || preset_same(c->args[0], "hmac"))
+        return false;
+    return c->count == 1 || (c->value[ENDPOINT] == NULL && preset_find(c->args[1]) != NULL);
+}
+
 static enum status trigger_check(struct command *c)
 {
+    if (lacks_provider(c) && suggest_providers(c->args[0]))
+        return ST_USAGE;
+    if (lacks_provider(c) && strpbrk(c->args[0], "._/:") != NULL)
+        cmd_warn("if %s is an event type, its provider must come first: %s trigger PROVIDER %s",
+                 c->args[0], cmd_program(), c->args[0]);
     if (c->count == 1)
         cmd_ignored(c, "url secret endpoint id set print config", "without a TYPE");
     return c->count == 1 || c->count == 2

@@ -49,7 +49,8 @@ static enum status find_url(const struct command *c, size_t bytes, struct buf *u
         return ST_OK;
     }
     status = conf_load(conf_choose(c->config, found), &lookup, conf, error);
-    return status == ST_OK ? write_url(*conf, bytes, url) : cmd_fail(status, "%s", error);
+    return status == ST_OK ? write_url(*conf, bytes, url)
+                           : cmd_conf_fail(status, conf_choose(c->config, found), error);
 }
 
 /* The caller releases response->body. */

@@ -277,7 +277,8 @@ enum status setup_reach_database(const struct setup *s, const struct conf *conf)
     if (down)
         (void)cmd_db_fail(db, ST_DB_DOWN);
     if (down && is_socket(&place))
-        (void)cmd_fail(ST_DB_DOWN, "install and start PostgreSQL, then run setup again: %s",
+        (void)cmd_fail(ST_DB_DOWN, "%s PostgreSQL, then run setup again: %s",
+                       service_is_installed("postgresql") ? "start" : "install and start",
                        service_command(SERVICE_START, "postgresql", true, start));
     db_free(db);
     return down ? ST_DB_DOWN : ST_OK;

@@ -374,7 +374,7 @@ enum status setup_load_conf(const struct setup *s, struct conf **conf)
     if (access(s->conf, F_OK) != 0)
         return ST_OK;
     status = conf_load(s->conf, &lookup, conf, error);
-    return status == ST_OK ? ST_OK : cmd_fail(status, "%s", error);
+    return status == ST_OK ? ST_OK : cmd_conf_fail(status, s->conf, error);
 }
 
 enum status setup_check_secret(const struct setup *s)

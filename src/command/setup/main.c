@@ -375,7 +375,9 @@ static enum status take_database(const struct command *c, struct setup *s, struc
     if (c->value[DATABASE] != NULL || (c->yes && s->root))
         status = take_input(c, DATABASE, "Database", "billing", text);
     else if (c->yes)
-        status = cmd_fail(ST_USAGE, "setup needs a database: --database");
+        status = cmd_fail(
+            ST_USAGE,
+            "setup needs a database: --database names one, and with sudo, setup creates one");
     else
         status = prompt_for_database(s, text);
     write_database(text, in->database, sizeof(in->database));
@@ -518,9 +520,25 @@ static void resolve_path(char path[CONF_PATH_MAX])
         memcpy(path, real, strlen(real) + 1);
 }
 
+/* The user may have forgotten sudo, or may want an installation of their own. */
+static enum status check_own_conf(const struct command *c, const char *installed, const char *own)
+{
+    const bool lacks_database = c->yes && c->value[DATABASE] == NULL && access(own, F_OK) != 0;
+
+    if (c->value[START] != NULL)
+        return cmd_fail(ST_USAGE, "to change %s, run the command with sudo", installed);
+    if (lacks_database)
+        return cmd_fail(ST_USAGE,
+                        "to change %s, run the command with sudo; for a separate "
+                        "installation in %s, add --database",
+                        installed, own);
+    cmd_warn("using %s; to change %s instead, run the command with sudo", own, installed);
+    return ST_OK;
+}
+
 /* Chooses the configuration: --config, else the file found by conf_find if writable, else a new
  * file. */
-static void take_conf(const struct command *c, struct setup *s, struct inputs *in)
+static enum status take_conf(const struct command *c, struct setup *s, struct inputs *in)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     const struct passwd *user = getpwuid(geteuid());
@@ -534,11 +552,15 @@ static void take_conf(const struct command *c, struct setup *s, struct inputs *i
     else
         conf_find(&lookup, in->conf);
     others = c->config == NULL && access(in->conf, F_OK) == 0 && access(in->conf, W_OK) != 0;
+    if (others && !s->root && strcmp(in->conf, fallback) != 0 &&
+        check_own_conf(c, in->conf, fallback) != ST_OK)
+        return ST_USAGE;
     if (in->conf[0] == '\0' || others)
         snprintf(in->conf, sizeof(in->conf), "%s", fallback);
     s->named = strcmp(in->conf, fallback) != 0 && strcmp(in->conf, "/etc/hookonce.conf") != 0;
     resolve_path(in->conf);
     s->conf = in->conf;
+    return ST_OK;
 }
 
 /* Chooses the user that the programs run as. For root, that is the user who can already read the
@@ -692,8 +714,8 @@ static enum status check_start(const struct setup *s)
     char packages[SETUP_PACKAGES_MAX];
 
     if (setup_start_obstacle(s) != NULL)
-        return cmd_fail(ST_USAGE, "--start needs %s: omit it, and setup prints what to start",
-                        setup_start_obstacle(s));
+        return cmd_fail(ST_USAGE, "--start needs %s: %somit it, and setup prints what to start",
+                        setup_start_obstacle(s), s->root ? "" : "run the command with sudo; or ");
     if (setup_lacks_packages(s, packages))
         return cmd_fail(ST_USAGE,
                         "without systemd, --start needs more packages: sudo apt install %s",
@@ -717,8 +739,9 @@ static enum status setup_run(struct command *c)
     setup.once = c->value[ONCE] != NULL;
     setup.rule = c->value[RULE];
     setup.start = c->value[START] != NULL;
-    take_conf(c, &setup, &inputs);
-    status = setup.start ? check_start(&setup) : ST_OK;
+    status = take_conf(c, &setup, &inputs);
+    if (status == ST_OK && setup.start)
+        status = check_start(&setup);
     if (status == ST_OK)
         status = take_user(c, &setup, &inputs);
     if (status == ST_OK)

@@ -60,7 +60,7 @@ static const struct web_server servers[] = {
      .test = "nginx -t",
      .dump = "nginx -T",
      .login_lines = "'fastcgi_param HOOKONCE_USERS " WEB_USERS ";' above fastcgi_pass",
-     .by_hand = "add \"include snippets/hookonce*.conf;\" to your server { }",
+     .by_hand = WEB_NGINX_STEP,
      .tail = "    }\n}\n",
      .active = {"/etc/nginx/nginx.conf", "/etc/nginx/sites-enabled/*", "/etc/nginx/conf.d/*.conf"},
      .responder = {.file = "/etc/nginx/snippets/hookonce.conf",

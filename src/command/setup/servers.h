@@ -9,6 +9,7 @@
 #define WEB_DASHBOARD_SOCKET "/run/hookonce/page.sock"
 #define WEB_USERS            "/etc/hookonce.users" /* the dashboard's logins */
 #define WEB_PATTERN          "@PATTERN@" /* in an edit: the quoted regular expression of the URLs */
+#define WEB_NGINX_STEP       "add \"include snippets/hookonce*.conf;\" to your server { }"
 
 struct web_edit {
     const char *from, *to;

@@ -133,6 +133,13 @@ bool service_is_stopped(const char *name)
     return code > SCRIPT_RUNNING && code <= SCRIPT_STOPPED;
 }
 
+bool service_is_installed(const char *name)
+{
+    char text[STATE_MAX];
+
+    return service_has_systemd() ? systemctl("cat", name, text) : find_script(name, text);
+}
+
 bool service_is_disabled(const char *name)
 {
     char state[STATE_MAX];

@@ -21,6 +21,7 @@ bool service_has_scripts(void) MUST_CHECK;
 /* Under systemd, name may be a pattern, of which one match suffices. */
 bool service_is_running(const char *name) MUST_CHECK;
 bool service_is_stopped(const char *name) MUST_CHECK;
+bool service_is_installed(const char *name) MUST_CHECK;
 /* Returns whether the service is installed, but does not start at boot. */
 bool service_is_disabled(const char *name) MUST_CHECK;
 

@@ -147,7 +147,8 @@ enum status setup_write(const struct setup *s, const char *path, const struct bu
         close(fd);
     if (filled && rename(fresh, path) == 0)
         return ST_OK;
-    (void)cmd_fail(ST_IO, "%s cannot be written: %s", path, strerror(errno));
+    (void)cmd_fail(ST_IO, "%s cannot be written: %s%s", path, strerror(errno),
+                   errno == EACCES && !s->root ? "; run the command with sudo" : "");
     unlink(fresh);
     return ST_IO;
 }

@@ -374,7 +374,7 @@ class Configuration(hook.Case):
         os.chmod(self.secret, 0o604)
         a = self.cgi(EVENT)
         self.assertAnswer(a, 500, "not_configured")
-        self.assertIn("%s' is world-readable: chmod 600" % self.secret, a.log)
+        self.assertIn("%s' is world-readable: chmod 640 it" % self.secret, a.log)  # the configuration's mode
 
     def test_environment_alone(self):
         """DATABASE_URL and the secret make one endpoint; without one of them nothing is taken."""
