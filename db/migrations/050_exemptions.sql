@@ -86,4 +86,7 @@ BEGIN
     END LOOP;
 END $$;
 
+-- Only the programs of version 48 and earlier read this index.
+DROP INDEX IF EXISTS hookonce_outbox_unsent;
+
 INSERT INTO hookonce_versions (version, name) VALUES (50, 'exemptions');

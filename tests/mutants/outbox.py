@@ -122,8 +122,6 @@ MUTANTS = {
          ["outbox/test_turns.py::Turns::test_killed_process_frees_the_turn_with_its_timeout"]),
         ("turns: a short lease is not renewed", [("src/outbox/queue/turns.c", "lease_until >= a->since", "lease_until != a->since")],
          ["outbox/test_turns.py::Turns::test_lease_that_is_shorter_than_the_timeout_is_renewed"]),
-        ("turns: 1.6.0 sends during a repeat", [("src/outbox/queue/claim.sql", ", turn_ends_at = NULL", "")],
-         ["outbox/test_turns.py::Turns::test_claim_clears_the_turn_of_the_previous_release"]),
         ("turns: a manual retry goes to the back", [("src/outbox/queue/actions.sql", "least(waiting_since, now())", "now()")],
          ["outbox/test_turns.py::Turns::test_manual_retry_keeps_the_place_beside_a_busy_dispatcher"]),
         ("turns: only a retry's success is a sign", [("src/outbox/queue/record.sql", "takes_turns FROM ours", "takes_turns FROM ours WHERE attempts > 1")],

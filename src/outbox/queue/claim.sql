@@ -79,10 +79,9 @@ WITH held AS (
 ), leased AS (
   -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
   -- The lease starts with this statement, because the transaction may have waited for turns_lock.
-  -- Only for 1.6.0: its dispatchers would take the turn_ends_at of an earlier attempt to mean that the turn is free.
   UPDATE hookonce_queue
      SET state = 'sending', attempts = attempts + 1, available_at = statement_timestamp() + lease_ms * interval '1 millisecond',
-         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now()), turn_ends_at = NULL
+         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
     FROM due WHERE ctid = row_version
   RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, lost_token, failed_attempt, last_error,
             unconfirmed_at, early_retries, order_key, tenant

@@ -698,9 +698,7 @@ class Hands(HeldRetries):
         self.db.sql("ALTER TABLE outbox SET (autovacuum_enabled = off); ALTER TABLE webhook_reviews SET (autovacuum_enabled = off)")
         put(self.db, "in_1", *["T%d" % n for n in range(3000)])
         self.db.sql("INSERT INTO webhook_reviews (provider, endpoint, event_id, reason) SELECT 'outbox', 'crm', idempotency_key, 'odd' FROM outbox")
-        # Each skip is also written to an index that only earlier releases read.
-        read = ("SELECT sum(heap_blks_hit + idx_blks_hit) - (SELECT idx_blks_hit FROM pg_statio_user_indexes WHERE indexrelname = 'hookonce_outbox_unsent')"
-                "  FROM pg_statio_user_tables WHERE relname IN ('outbox', 'webhook_reviews')")
+        read = "SELECT sum(heap_blks_hit + idx_blks_hit) FROM pg_statio_user_tables WHERE relname IN ('outbox', 'webhook_reviews')"
         # Statistics arrive late: those of the set-up must not count as the command's.
         hook.wait_for(lambda: self.db.count("pg_stat_user_tables", "n_tup_ins >= 3000") == 2, 30)
         before = int(self.db.one(read))

@@ -120,15 +120,6 @@ class Turns(Dispatch):
         self.start_holder("--lease", "2s")
         hook.wait_for(lambda: self.db.count("hookonce_queue", "attempts = 1 AND available_at - first_sent_at BETWEEN '3 s' AND '1 min'"))
 
-    def test_claim_clears_the_turn_of_the_previous_release(self) -> None:
-        """A dispatcher of 1.6.0 would otherwise send during this attempt."""
-        self.backlog("a", "concurrency = 1")
-        self.hookonce("outbox", "pause", "crm")
-        self.drain()
-        self.db.sql("DELETE FROM hookonce_sinks; UPDATE hookonce_queue SET state = 'sending', attempts = 1, turn_ends_at = now()")
-        self.start_holder()
-        self.assertEqual(self.db.count("hookonce_queue", "least(available_at, turn_ends_at) > now()"), 1)
-
     def test_manual_retry_keeps_the_place_beside_a_busy_dispatcher(self) -> None:
         def respond(request: Handler) -> int:
             self.answer(request)
