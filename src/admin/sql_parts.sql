@@ -33,6 +33,19 @@ coalesce(sum(hashtextextended(key::text, 0)), 0)::text
       ORDER BY provider, endpoint LIMIT 1) AS next
  ) SELECT * FROM pairs)
 
+-- name: recent_since
+-- The health check looks for mistakes in one sample: the newest events since this time, up to the number below.
+(now() - interval '30 days')
+
+-- name: recent_limit
+5000
+
+-- name: recent_receipts
+-- That sample, as a relation. It has no payloads, which the monitoring role may not read.
+(SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, last_error, test, livemode,
+        purged_digest
+   FROM webhook_inbox WHERE received_at > :recent_since ORDER BY received_at DESC LIMIT :recent_limit)
+
 -- name: failure_of_test
 -- This row of webhook_failures is about a test event. The result is null for an open failure of a real event.
 (resolved_at = '-infinity')

@@ -1,15 +1,14 @@
 -- The queries of excluded.c. Each result begins with the columns RULE_* of rules.h.
 
 -- name: excluded_unapplied
--- The beginning of both queries: among the newest 5000 events of 30 days, those that an endpoint's livemode or account
+-- The beginning of both queries: among the recent events, those that an endpoint's livemode or account
 -- key excluded, and that no other endpoint applied. applied_at is the time of the endpoint's last event that passed.
 -- An event without its payload cannot be retried, so nothing could clear its finding.
 WITH newest AS MATERIALIZED (
   SELECT provider, endpoint, event_id, event_type, received_at, livemode, last_error,
          :receipt_filtered AS filtered, :receipt_purged AS purged
-    FROM webhook_inbox
-   WHERE received_at > now() - interval '30 days' AND NOT test AND event_type <> 'hookonce.selftest'
-   ORDER BY received_at DESC LIMIT 5000
+    FROM :recent_receipts AS r
+   WHERE NOT test AND event_type <> 'hookonce.selftest'
 ), unapplied AS MATERIALIZED (
   SELECT * FROM (SELECT *, bool_and(filtered) OVER (PARTITION BY provider, event_id) AS everywhere,
                         max(received_at) FILTER (WHERE NOT filtered) OVER (PARTITION BY endpoint) AS applied_at

@@ -5,6 +5,7 @@
 #include "rules.h"
 
 #include "admin/health/filters.sql.h"
+#include "admin/sql.h"
 #include "inbox/forward_rules.h"
 
 #include <limits.h>
@@ -183,10 +184,10 @@ static enum status load_proof(const struct health *h, struct db *db, struct forw
     buf_init(&digests, INT32_MAX);
     forward_filter_digests(fw->sink, &digests);
     status = buf_failed(&digests) ? ST_NOMEM
-                                  : db_count(db,
-                                             SQL(filters_proven, .sink = TEXT(fw->sink->name),
-                                                 .digests = JSON(digests.data)),
-                                             &proven);
+                                  : sql_count(db,
+                                              SQL(filters_proven, .sink = TEXT(fw->sink->name),
+                                                  .digests = JSON(digests.data)),
+                                              &proven);
     fw->has_matched = proven > 0;
     buf_release(&digests);
     return status;

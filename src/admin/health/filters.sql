@@ -6,23 +6,23 @@
 
 -- name: filters_recent
 -- with: recent_sample
--- The newest 5000 events of 30 days. If there are more, a busy endpoint may have crowded out a quiet one, so some
--- events of each endpoint are added, and the missed events may go back to the beginning of the 30 days.
+-- The recent events. If their sample is full, a busy endpoint may have crowded out a quiet one, so some
+-- events of each endpoint are added, and the missed events may go back to the beginning of its period.
 WITH RECURSIVE sections AS (
   SELECT * FROM jsonb_to_recordset($sections) AS s (provider text, name text)
 ), newest AS MATERIALIZED (
-  SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, last_error, test FROM webhook_inbox
-   WHERE received_at > now() - interval '30 days' ORDER BY received_at DESC LIMIT 5000
+  SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, last_error, test
+    FROM :recent_receipts AS r
 ), sample AS (
-  SELECT count(*) = 5000 AS is_partial, min(received_at) AS oldest FROM newest
+  SELECT count(*) = :recent_limit AS is_partial, min(received_at) AS oldest FROM newest
 ), recent AS MATERIALIZED (
-  SELECT s.name AS section, e.*, CASE WHEN is_partial THEN now() - interval '30 days' ELSE received_at END AS since
+  SELECT s.name AS section, e.*, CASE WHEN is_partial THEN :recent_since ELSE received_at END AS since
     FROM (TABLE newest
            UNION ALL
           SELECT own.* FROM sample, sections AS s, LATERAL (
                  SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, last_error, test FROM webhook_inbox
                   WHERE is_partial AND (provider, endpoint) = (s.provider, s.name) ORDER BY event_id LIMIT 300) AS own
-           WHERE received_at < oldest AND received_at > now() - interval '30 days') AS e
+           WHERE received_at < oldest AND received_at > :recent_since) AS e
          JOIN sections AS s ON (s.provider, s.name) = (e.provider, split_part(endpoint, '/', 1)), sample
    WHERE event_type <> 'hookonce.selftest' AND NOT :receipt_filtered
 )
@@ -32,7 +32,7 @@ WITH RECURSIVE sections AS (
 -- What arrived, by type: at each endpoint, for each provider, and in the outbox. Also the types that each sink was
 -- forwarded, at any time, and the bindings. An unprocessed event may yet be handled, so it does not count as ignored.
 :filters_recent, messages AS MATERIALIZED (
-  SELECT sink, aggregate_type, event_type, created_at, test FROM outbox ORDER BY id DESC LIMIT 5000
+  SELECT sink, aggregate_type, event_type, created_at, test FROM outbox ORDER BY id DESC LIMIT :recent_limit
 ), arrivals (kind, name, value, since, latest, test, ignored) AS (
   SELECT kind, name, event_type, since, received_at, test, outcome = 'ignored'
     FROM recent, LATERAL (VALUES ('endpoint', section), ('provider', provider)) AS groups (kind, name)
@@ -41,7 +41,7 @@ WITH RECURSIVE sections AS (
    UNION ALL
   SELECT 'messages', name, value, created_at, created_at, test, false
     FROM messages, LATERAL (VALUES ('event_type', event_type), ('aggregate_type', aggregate_type)) AS types (name, value)
-   WHERE sink IS NULL AND created_at > now() - interval '30 days'
+   WHERE sink IS NULL AND created_at > :recent_since
    UNION ALL
   SELECT 'bindings', provider, event_type, NULL, NULL, false, false FROM webhook_handlers
 )
@@ -60,7 +60,7 @@ WITH RECURSIVE sections AS (
    UNION ALL
   (SELECT source_provider, source_endpoint, source_event_id, created_at, created_at, test, true
      FROM (SELECT id, sink, source_provider, source_endpoint, source_event_id, created_at, test
-             FROM outbox ORDER BY id DESC LIMIT 5000) AS messages
+             FROM outbox ORDER BY id DESC LIMIT :recent_limit) AS messages
     WHERE sink = $argument #>> '{0,sink}' ORDER BY id DESC LIMIT 10)
 ), events AS MATERIALIZED (
   SELECT selected.*, payload, request, purged FROM selected, LATERAL (
@@ -120,13 +120,13 @@ SELECT kind, name, value, floor(extract(epoch FROM min(since)))::bigint, extract
 -- query therefore compares times: the forward must not be older than the first event that arrived under this "when".
 -- A purged receipt no longer records its filter, so its forward counts as proof, as it does in filters_values.
 WITH latest AS (
-  SELECT * FROM (SELECT id, sink, provider, endpoint, event_id, created_at FROM hookonce_forwards ORDER BY id DESC LIMIT 5000) AS f
+  SELECT * FROM (SELECT id, sink, provider, endpoint, event_id, created_at
+                   FROM hookonce_forwards ORDER BY id DESC LIMIT :recent_limit) AS f
    WHERE sink = $sink ORDER BY id DESC LIMIT 1
 ), events AS (
   SELECT provider, endpoint, event_id, created_at AS at FROM latest
    UNION ALL
-  (SELECT provider, endpoint, event_id, received_at FROM webhook_inbox
-    WHERE received_at > now() - interval '30 days' ORDER BY received_at DESC LIMIT 5000)
+  SELECT provider, endpoint, event_id, received_at FROM :recent_receipts AS r
 )
 SELECT count(*) FROM latest
  WHERE (created_at < (SELECT at FROM (SELECT * FROM events ORDER BY at OFFSET 0) AS e

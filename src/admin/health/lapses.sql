@@ -2,12 +2,10 @@
 -- subject and event type: the columns RULE_* of rules.h with the type as the detail, then the endpoint's section.
 
 -- name: lapses_recent
--- The newest 5000 events of 30 days, as far as the endpoint wanted them. Only an event with a payload can be recovered.
+-- The recent events, as far as the endpoint wanted them. Only an event with a payload can be recovered.
 WITH recent AS MATERIALIZED (
-  SELECT *, split_part(endpoint, '/', 1) AS section
-    FROM (SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, last_error, test,
-                 NOT :receipt_purged AS has_payload
-            FROM webhook_inbox WHERE received_at > now() - interval '30 days' ORDER BY received_at DESC LIMIT 5000) AS newest
+  SELECT *, split_part(endpoint, '/', 1) AS section, NOT :receipt_purged AS has_payload
+    FROM :recent_receipts AS r
    WHERE NOT test AND event_type <> 'hookonce.selftest' AND NOT :receipt_filtered
 )
 

@@ -9,7 +9,7 @@
 -- $sinks: [{"sink", "place"}]. The sample is the sink's newest 100 forwards. Its newest ordered ones are searched too,
 -- because only a few events may have the field.
 WITH messages AS MATERIALIZED (
-  SELECT id, sink, created_at, test, ordered FROM outbox ORDER BY id DESC LIMIT 5000
+  SELECT id, sink, created_at, test, ordered FROM outbox ORDER BY id DESC LIMIT :recent_limit
 ), unproven AS MATERIALIZED (
   SELECT * FROM jsonb_to_recordset($sinks) AS s (sink text, place text)
    WHERE NOT EXISTS (SELECT FROM ((SELECT * FROM messages WHERE sink = s.sink AND ordered LIMIT 10)
@@ -20,7 +20,7 @@ WITH messages AS MATERIALIZED (
 SELECT s.sink, extract(epoch FROM min(created_at))::bigint, extract(epoch FROM max(created_at))::bigint, count(*), place,
        count(*) FILTER (WHERE NOT test)
   FROM unproven AS s, LATERAL (SELECT * FROM messages WHERE sink = s.sink LIMIT 100) AS m
- WHERE created_at > now() - interval '30 days' AND NOT :has_value
+ WHERE created_at > :recent_since AND NOT :has_value
  GROUP BY s.sink, place
 
 -- name: paths_order_value
