@@ -36,7 +36,8 @@ enum {
     HEALTH_GAP_UNTIL,
     HEALTH_COVERED_FROM, /* the reconciled period */
     HEALTH_COVERED_UNTIL,
-    HEALTH_JSON, /* most of the columns as an object */
+    HEALTH_REJECTED_REASON, /* of HEALTH_REJECTED_FOR, without the error */
+    HEALTH_JSON,            /* most of the columns as an object */
     HEALTH_COLUMNS
 };
 

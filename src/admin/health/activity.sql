@@ -124,7 +124,7 @@ lasts AS (
 -- Step 3: the responses of the last day, with the latest error of each class.
 responses AS (
   SELECT split_part(endpoint, '/', 1) AS endpoint, status / 100 AS class, answers, last_at, coalesce(first_at, hour) AS first,
-         concat_ws(': ', reason, last_error) AS error, last_at > now() - interval '1 hour' AS now,
+         reason, concat_ws(': ', reason, last_error) AS error, last_at > now() - interval '1 hour' AS now,
          reason = 'not_an_event' AS junk
     FROM webhook_answers WHERE hour > now() - interval '25 hours' AND NOT test
 ), day AS (
@@ -133,6 +133,7 @@ responses AS (
          sum(answers) FILTER (WHERE class = 5) AS failed,
          sum(answers) FILTER (WHERE class = 4 AND now AND NOT junk) AS refused_now,
          (array_agg(error ORDER BY last_at DESC) FILTER (WHERE class = 4 AND NOT junk))[1] AS refused_for,
+         (array_agg(reason ORDER BY last_at DESC) FILTER (WHERE class = 4 AND NOT junk))[1] AS refused_reason,
          max(last_at) FILTER (WHERE class = 4 AND NOT junk) AS refused_last,
          sum(answers) FILTER (WHERE class = 5 AND now) AS failed_now,
          (array_agg(error ORDER BY last_at DESC) FILTER (WHERE class = 5))[1] AS failed_for,
@@ -158,7 +159,7 @@ SELECT *, json_build_object(
                refused_first, failed_first, extract(epoch FROM last)::bigint AS last_at,
                extract(epoch FROM gap_since)::bigint AS gap_since, extract(epoch FROM gap_until)::bigint AS gap_until,
                extract(epoch FROM covered_from)::bigint AS covered_from,
-               extract(epoch FROM covered_until)::bigint AS covered_until
+               extract(epoch FROM covered_until)::bigint AS covered_until, refused_reason
           FROM lasts LEFT JOIN (SELECT * FROM baselines WHERE current) AS h USING (endpoint)
                LEFT JOIN gaps USING (endpoint) LEFT JOIN webhook_reconciled USING (endpoint)
                FULL JOIN day USING (endpoint)) AS e
