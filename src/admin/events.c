@@ -187,27 +187,12 @@ static bool only_unprocessed(const struct events_filter *filter)
             !text_has_word(filter->state, "ignored"));
 }
 
-/* As sql_count, with the parts that a filter and a way to find its page define. */
-static enum status count_with(struct db *db, const struct events_filter *filter,
-                              const char *candidates, const char *sql,
-                              const struct db_params *params, int64_t *count)
-{
-    const struct sql_part parts[] = {
-        event_failures_filter(filter->failed), {"candidates", candidates}, {0}};
-    struct buf text;
-    enum status status;
-
-    buf_init(&text, SQL_TEXT_MAX);
-    sql_expand(&text, sql, parts);
-    status = buf_failed(&text) ? ST_NOMEM : db_count(db, text.data, params, count);
-    buf_release(&text);
-    return status;
-}
-
 /* Raises filter->since as far as the events that have failed since then still fill the page. It
  * goes back by numbers of failures, not by time, because an outage leaves many in a short time. */
 static enum status narrow_failures(struct db *db, struct events_filter *filter, int64_t wanted)
 {
+    const struct sql_part parts[] = {
+        event_failures_filter(filter->failed), {"candidates", ":failed_receipts"}, {0}};
     struct events_filter period = *filter;
     enum status status = view_begin(db);
 
@@ -219,12 +204,12 @@ static enum status narrow_failures(struct db *db, struct events_filter *filter, 
             break;
         if (filter->until != 0 && period.since >= filter->until)
             continue;
-        status =
-            count_with(db, filter, ":failed_receipts",
-                       SQL(events_count_page,
-                           .events_paged = VALUES(events_paged, .filters = EVENTS_FILTERS(&period),
-                                                  .limit = INT(wanted), .offset = INT(0))),
-                       &found);
+        status = sql_count_with(
+            db, parts,
+            SQL(events_count_page,
+                .events_paged = VALUES(events_paged, .filters = EVENTS_FILTERS(&period),
+                                       .limit = INT(wanted), .offset = INT(0))),
+            &found);
         if (found >= wanted) {
             filter->since = period.since;
             break;
@@ -240,14 +225,16 @@ static enum status look_near(struct db *db, const struct events_filter *filter, 
                              int64_t *since, int64_t *few)
 {
     enum { FIRST_PAGES = 8 };
+    const struct sql_part parts[] = {
+        event_failures_filter(filter->failed), {"candidates", "webhook_inbox"}, {0}};
     const struct filters_values filters = EVENTS_FILTERS(filter);
     enum status status = view_begin(db);
 
     for (int64_t reach = FIRST_PAGES * (wanted + 1); status == ST_OK; reach *= GROWTH) {
         int64_t queued = 0, enough = reach * GROWTH * GROWTH;
 
-        status = count_with(
-            db, filter, "webhook_inbox",
+        status = sql_count_with(
+            db, parts,
             SQL(events_near, .filters = filters, .wanted = INT(wanted), .reach = INT(reach)),
             since);
         if (status != ST_OK || *since != 0 || !only_unprocessed(filter))

@@ -79,17 +79,23 @@ enum status sql_query(struct db *db, const char *sql, const struct db_params *pa
     return status;
 }
 
-enum status sql_count(struct db *db, const char *sql, const struct db_params *params,
-                      int64_t *count)
+enum status sql_count_with(struct db *db, const struct sql_part *extra, const char *sql,
+                           const struct db_params *params, int64_t *count)
 {
     struct buf text;
     enum status status;
 
     buf_init(&text, SQL_TEXT_MAX);
-    sql_expand(&text, sql, NULL);
+    sql_expand(&text, sql, extra);
     status = buf_failed(&text) ? ST_NOMEM : db_count(db, text.data, params, count);
     buf_release(&text);
     return status;
+}
+
+enum status sql_count(struct db *db, const char *sql, const struct db_params *params,
+                      int64_t *count)
+{
+    return sql_count_with(db, NULL, sql, params, count);
 }
 
 enum status sql_execute(struct db *db, const char *sql, const struct db_params *params)

@@ -32,20 +32,16 @@ static void classify_suspect(struct health *h, struct finding *f, const struct d
     findings_add(&h->findings, f, "%s", db_value(rows, row, RULE_DETAIL));
 }
 
+static bool declares_own_account(const struct conf_endpoint *e)
+{
+    return conf_given(e, "account") && strcmp(e->account, "none") == 0;
+}
+
 static enum status load_suspects(struct health *h, struct db *db, struct db_rows **rows)
 {
     struct buf names;
-    enum status status;
+    enum status status = health_list_endpoints(h, declares_own_account, &names);
 
-    buf_init(&names, INT32_MAX);
-    buf_text(&names, " ");
-    for (int i = 0; h->conf != NULL && i < h->conf->count; i++) {
-        const struct conf_endpoint *e = &h->conf->endpoints[i];
-
-        if (e->wrong == NULL && conf_given(e, "account") && strcmp(e->account, "none") == 0)
-            buf_format(&names, "%s ", e->name);
-    }
-    status = buf_status(&names, ST_NOMEM);
     if (status == ST_OK)
         status = health_query_parts(h, db, excluded_unapplied_sql,
                                     SQL(excluded_suspects, .own_only = TEXT(names.data)), rows);

@@ -97,6 +97,20 @@ const struct conf_sink *health_sink(const struct health *h, const char *name)
     return NULL;
 }
 
+enum status health_list_endpoints(const struct health *h,
+                                  bool (*passes)(const struct conf_endpoint *), struct buf *names)
+{
+    buf_init(names, INT32_MAX);
+    buf_text(names, " ");
+    for (int i = 0; h->conf != NULL && i < h->conf->count; i++) {
+        const struct conf_endpoint *e = &h->conf->endpoints[i];
+
+        if (e->wrong == NULL && passes(e))
+            buf_format(names, "%s ", e->name);
+    }
+    return buf_status(names, ST_NOMEM);
+}
+
 bool health_has_provider(const struct health *h, const char *provider)
 {
     const struct conf *conf = h->conf;

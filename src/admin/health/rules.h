@@ -59,6 +59,11 @@ const struct conf_endpoint *health_endpoint(const struct health *h, const char *
 const struct conf_sink *health_sink(const struct health *h, const char *name);
 /* Returns whether any endpoint has the provider. */
 bool health_has_provider(const struct health *h, const char *provider);
+/* Initializes names, which the caller releases, with those of the usable endpoints that pass a
+ * test. They are separated by spaces. */
+enum status health_list_endpoints(const struct health *h,
+                                  bool (*passes)(const struct conf_endpoint *),
+                                  struct buf *names) MUST_CHECK;
 
 /* Returns whether a finding's last occurrence is so long ago that even an hourly check has seen it.
  * If it leaves nothing to do, it is then only a notice. */
