@@ -24,10 +24,11 @@
 #define FAILED_EVENTS_MAX  1000  /* unwritten; beyond it, one record per endpoint counts the rest */
 
 /* The ids that stand for any number of unknown events. */
-#define FAILED_OWN_PREFIX    "hookonce."
-#define FAILED_OVERFLOW_ID   FAILED_OWN_PREFIX "overflow"   /* too many to list */
-#define FAILED_UNVERIFIED_ID FAILED_OWN_PREFIX "unverified" /* failed before their verification */
-#define FAILED_OVERSIZED_ID  FAILED_OWN_PREFIX "oversized"  /* larger than max_body */
+#define FAILED_OVERFLOW_ID   "hookonce.overflow"   /* too many to list */
+#define FAILED_UNVERIFIED_ID "hookonce.unverified" /* failed before their verification */
+#define FAILED_OVERSIZED_ID  "hookonce.oversized"  /* larger than max_body */
+/* All of them, separated by spaces. Statements get this list as a parameter. */
+#define FAILED_UNKNOWN_IDS FAILED_OVERFLOW_ID " " FAILED_UNVERIFIED_ID " " FAILED_OVERSIZED_ID
 
 /* Responses with the same endpoint, HTTP status and reason. The layouts of this struct and the next
  * are part of the format of the plain CGI counts file. */

@@ -1,5 +1,6 @@
 #include "failures.h"
 
+#include "common/text.h"
 #include "stats/response_counts.h"
 #include "table.h"
 #include "ui.h"
@@ -21,7 +22,7 @@ static void add_skip_form(struct page *p, const char *endpoint, const char *id,
     page_form(p, "");
     page_hidden(p, "id", key.data);
     buf_release(&key);
-    if (strncmp(id, FAILED_OWN_PREFIX, strlen(FAILED_OWN_PREFIX)) == 0)
+    if (text_has_word(FAILED_UNKNOWN_IDS, id))
         page_noted_button(p, "skip", opener,
                           "Skipped deliveries are no longer reported. Their events are still "
                           "accepted if the provider resends them.",

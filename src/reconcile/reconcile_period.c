@@ -6,6 +6,7 @@
 #include "common/stop.h"
 #include "common/text.h"
 #include "reconcile/reconcile_period.sql.h"
+#include "stats/response_counts.h"
 
 /* Seconds since 1970; 0: none. */
 struct history {
@@ -235,6 +236,6 @@ enum status reconcile_record(struct reconcile *r)
         return ST_OK;
     return reconcile_query(r,
                            SQL(reconcile_record, .reconciled = reconcile_bind(r), .from = INT(from),
-                               .until = INT(until)),
+                               .until = INT(until), .unknown_ids = TEXT(FAILED_UNKNOWN_IDS)),
                            NULL);
 }

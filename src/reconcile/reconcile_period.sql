@@ -70,8 +70,8 @@ SELECT floor(extract(epoch FROM least(min(at), (SELECT upper(period) FROM covere
 -- one is kept. Also resolves the period's failures that were counted without an event id.
 WITH without_id AS (
   UPDATE webhook_failures SET resolved_at = now()
-   WHERE (provider, endpoint) = ($provider, $endpoint) AND starts_with(event_id, 'hookonce.') AND resolved_at IS NULL
-     AND first_at >= to_timestamp($from) AND last_at < to_timestamp($until + 1)
+   WHERE (provider, endpoint) = ($provider, $endpoint) AND event_id = ANY (string_to_array($unknown_ids, ' '))
+     AND resolved_at IS NULL AND first_at >= to_timestamp($from) AND last_at < to_timestamp($until + 1)
 )
 INSERT INTO webhook_reconciled AS r VALUES ($endpoint, to_timestamp($from), to_timestamp($until))
     ON CONFLICT (endpoint) DO UPDATE

@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/jsonbuild.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "inbox/receipt_key.h"
 #include "stats/response_counts_db.sql.h"
 
@@ -45,7 +46,8 @@ static void bind_failed_event(struct db_params *params, const struct failed_even
          .first_age_ms = INT(age_ms(event->response.first * 1000)),
          .last_age_ms = INT(age_ms(failed_event_ms(event))), .count = INT(event->response.count),
          .has_room = BOOL(has_room), .test = BOOL(event->response.test),
-         .last_ms = INT(failed_event_ms(event)));
+         .last_ms = INT(failed_event_ms(event)), .overflow_id = TEXT(FAILED_OVERFLOW_ID),
+         .unknown_ids = TEXT(FAILED_UNKNOWN_IDS));
 }
 
 static bool has_random_id(const struct failed_event *event)
@@ -53,11 +55,6 @@ static bool has_random_id(const struct failed_event *event)
     const char *star = strrchr(event->id, '*');
 
     return star != NULL && star[1] == '\0';
-}
-
-static bool stands_for_several(const struct failed_event *event)
-{
-    return strncmp(event->id, FAILED_OWN_PREFIX, strlen(FAILED_OWN_PREFIX)) == 0;
 }
 
 /* A recurring id does not identify one receipt, so it is replaced with the key that resolves the
@@ -70,7 +67,7 @@ static bool choose_key(struct failed_event *event, const struct conf *conf, stru
         event->response.endpoint, event->id, age_ms(failed_event_ms(event))};
 
     if (missed.section == NULL || missed.section->wrong != NULL || has_random_id(event) ||
-        !conf_recurs(missed.section, event->type) || stands_for_several(event))
+        !conf_recurs(missed.section, event->type) || text_has_word(FAILED_UNKNOWN_IDS, event->id))
         return true;
     *readable =
         *readable && recurring_key(db, &limits, &missed, event->id, sizeof(event->id)) == ST_OK;

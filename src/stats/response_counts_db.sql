@@ -59,7 +59,7 @@ INSERT INTO webhook_failures AS f
        (provider, endpoint, event_id, event_type, reason, last_error, first_at, last_at, deliveries, resolved_at)
 SELECT $provider,
        CASE WHEN fits THEN $endpoint ELSE split_part($endpoint, '/', 1) END,
-       CASE WHEN fits THEN $event_id ELSE 'hookonce.overflow' END,
+       CASE WHEN fits THEN $event_id ELSE $overflow_id END,
        CASE WHEN fits THEN $event_type ELSE 'unknown' END,
        $reason, nullif($error, ''),
        least(now() - $first_age_ms * interval '1 millisecond', last_at), last_at,
@@ -77,7 +77,8 @@ SELECT $provider,
        deliveries = CASE WHEN coalesce(f.resolved_at = excluded.resolved_at, f.resolved_at IS NULL) THEN f.deliveries ELSE 0 END
                     + excluded.deliveries,
        resolved_at = CASE WHEN f.resolved_at IS NULL THEN NULL
-                          WHEN f.resolved_at = '-infinity' OR starts_with(f.event_id, 'hookonce.') OR right(f.event_id, 1) = '*'
+                          WHEN f.resolved_at = '-infinity' OR right(f.event_id, 1) = '*'
+                               OR f.event_id = ANY (string_to_array($unknown_ids, ' '))
                           THEN excluded.resolved_at ELSE f.resolved_at END
 RETURNING deliveries = $count AND NOT $test
 
