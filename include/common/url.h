@@ -6,6 +6,9 @@
 #include "common/compiler.h"
 #include <stdbool.h>
 
+#define URL_HOST_MAX   1024
+#define URL_JOINED_MAX 8192
+
 /* Pointers into the URL's text. Each part has its delimiter, and ends where the next one begins.
  * A part that is absent is empty, and never NULL. */
 struct url {
@@ -28,5 +31,10 @@ bool url_has_scheme(const char *text) MUST_CHECK;
 const char *url_password(const char *text) MUST_CHECK;
 /* Returns ":443" for https, and otherwise ":80". */
 const char *url_default_port(const struct url *url) MUST_CHECK;
+
+/* Writes the host's name, without login and port, and returns out. */
+const char *url_host(const char *text, char out[URL_HOST_MAX]);
+/* Writes base, without a final slash, and then path. Returns out. */
+const char *url_join(const char *base, const char *path, char out[URL_JOINED_MAX]);
 
 #endif

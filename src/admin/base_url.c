@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/digest.h"
 #include "common/text.h"
+#include "common/url.h"
 #include "conf/route_url.h"
 #include "http/own_response.h"
 
@@ -19,7 +20,6 @@ enum {
     STARTING_MS = 1000,   /* a periodic run starts no further test after this time */
     RESTART_SECONDS = 55, /* a web server that is down for less may be restarting */
     PAUSE_SECONDS = 3600, /* between the tests of a URL that an application seems to serve */
-    URL_MAX = 2 * CONF_PATH_MAX,
 };
 
 /* The file. */
@@ -67,23 +67,18 @@ static bool is_route(const struct conf *conf, const char *url)
 
 /* Writes an endpoint's URL. Returns false if it must not be tested: a rule has a test of its own,
  * and a forward's route must get no request without an event. */
-static bool write_url(const struct conf *conf, const struct conf_endpoint *e, char url[URL_MAX])
+static bool write_url(const struct conf *conf, const struct conf_endpoint *e,
+                      char url[URL_JOINED_MAX])
 {
-    size_t len;
-
     if (conf->base_url == NULL || e == NULL || e->wrong != NULL || !conf_has_path(e) ||
         e->has_tenants || e->rule != RULE_NONE)
         return false;
-    len = strlen(conf->base_url);
-    if (conf->base_url[len - 1] == '/')
-        len--;
-    snprintf(url, URL_MAX, "%.*s%s", (int)len, conf->base_url, e->path);
-    return !is_route(conf, url);
+    return !is_route(conf, url_join(conf->base_url, e->path, url));
 }
 
 /* Returns the endpoint of a result, and writes its URL. NULL: that is no longer the result's. */
 static const struct conf_endpoint *
-endpoint_of(const struct conf *conf, const struct base_url_result *result, char url[URL_MAX])
+endpoint_of(const struct conf *conf, const struct base_url_result *result, char url[URL_JOINED_MAX])
 {
     const struct conf_endpoint *e = conf_endpoint(conf, result->endpoint);
 
@@ -167,7 +162,7 @@ void base_url_prove(const struct conf *conf)
 {
     for (const struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
         struct base_url_result result = {0};
-        char url[URL_MAX];
+        char url[URL_JOINED_MAX];
 
         if (!write_url(conf, e, url))
             continue;
@@ -214,7 +209,7 @@ static void test_in_turn(const struct conf *conf, struct alert_list *results)
     qsort(results->of, (size_t)results->count, sizeof(struct base_url_result), compare_urgency);
     for (int i = 0; i < results->count && clock_left(deadline) > 0; i++) {
         struct base_url_result *result = result_at(results, i);
-        char url[URL_MAX];
+        char url[URL_JOINED_MAX];
         const struct conf_endpoint *e = endpoint_of(conf, result, url);
 
         if (e != NULL && !is_paused(result))
@@ -252,7 +247,7 @@ void base_url_each_failure(const struct conf *conf,
     transfer(records_load, conf, &results);
     for (int i = 0; i < results.count; i++) {
         const struct base_url_result *result = result_at(&results, i);
-        char url[URL_MAX];
+        char url[URL_JOINED_MAX];
         const struct conf_endpoint *e = endpoint_of(conf, result, url);
 
         if (e != NULL && result->is_lasting)

@@ -1,5 +1,6 @@
 #include "common/url.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -46,4 +47,22 @@ const char *url_password(const char *text)
 const char *url_default_port(const struct url *url)
 {
     return strncasecmp(url->scheme, "https:", strlen("https:")) == 0 ? ":443" : ":80";
+}
+
+const char *url_host(const char *text, char out[URL_HOST_MAX])
+{
+    const struct url url = url_split(text);
+
+    snprintf(out, URL_HOST_MAX, "%.*s", (int)(url.port - url.host), url.host);
+    return out;
+}
+
+const char *url_join(const char *base, const char *path, char out[URL_JOINED_MAX])
+{
+    size_t len = strlen(base);
+
+    if (len > 0 && base[len - 1] == '/')
+        len--;
+    snprintf(out, URL_JOINED_MAX, "%.*s%s", (int)len, base, path);
+    return out;
 }

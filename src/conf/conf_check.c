@@ -488,14 +488,12 @@ static const char *certificate_host(const struct conf_endpoint *e)
 static void require_safe_certificate_host(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct scheme_certificate *c = e->policy.scheme->certificate;
-    char host[CONF_PATH_MAX];
-    struct url api;
+    char host[URL_HOST_MAX];
 
     if (c == NULL || c->hosts == NULL || e->policy.api == NULL || conf_given(e, "certificate"))
         return;
-    api = url_split(e->policy.api);
-    snprintf(host, sizeof(host), "%.*s", (int)(api.port - api.host), api.host);
-    if (strncasecmp(api.scheme, "https://", strlen("https://")) != 0 && !loopback_is_host(host))
+    if (strncasecmp(e->policy.api, "https://", strlen("https://")) != 0 &&
+        !loopback_is_host(url_host(e->policy.api, host)))
         conf_error(r, conf_line_of(e, "api"),
                    "api must begin with https://, because the certificate that verifies events is "
                    "fetched from that host");

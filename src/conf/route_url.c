@@ -165,14 +165,11 @@ static bool same_route(const char *url, const char *configured, const char *conf
 /* A Host header names the public address of the same route. */
 bool route_url_may_be_internal(const struct conf_endpoint *endpoint)
 {
-    char name[CONF_PATH_MAX];
-    struct url url;
+    char host[URL_HOST_MAX];
 
     if (endpoint->rule == RULE_NONE || endpoint->url == NULL || endpoint->written_url != NULL)
         return false;
-    url = url_split(endpoint->url);
-    snprintf(name, sizeof(name), "%.*s", (int)(url.port - url.host), url.host);
-    return loopback_is_host(name);
+    return loopback_is_host(url_host(endpoint->url, host));
 }
 
 bool route_url_calls(const char *url, const struct conf_sink *sink)

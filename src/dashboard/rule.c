@@ -54,13 +54,11 @@ static void add_rules(struct page *p, const struct conf_endpoint *endpoint)
 /* The check cannot see which name the provider calls, such as the same with or without www. */
 static void add_host(struct page *p, const struct conf_endpoint *endpoint)
 {
-    const struct url url = url_split(endpoint->url);
-    char host[ORIGIN_HOST_MAX];
+    char host[URL_HOST_MAX];
 
-    snprintf(host, sizeof(host), "%.*s", (int)(url.port - url.host), url.host);
     buf_text(&p->html,
              "<br>No event has come through it yet. The provider must call the host <code>");
-    html_text(&p->html, host);
+    html_text(&p->html, url_host(endpoint->url, host));
     buf_text(&p->html, "</code>, because requests for any other name go straight to the shop.");
 }
 

@@ -4,6 +4,7 @@
 #include "admin/base_url.h"
 #include "cli/installed.h"
 #include "common/audience.h"
+#include "common/url.h"
 #include "conf/route_url.h"
 
 #include <stdio.h>
@@ -46,11 +47,9 @@ static void ask_host(const struct vhost *host, const char *path, struct survey *
 /* A site that does not pass the path on may have a forward's route there, which must not run. */
 static bool is_forward(const struct conf *conf, const struct vhost *host, const char *path)
 {
-    char url[sizeof(host->url) + CONF_PATH_MAX];
-    size_t len = strlen(host->url);
+    char url[URL_JOINED_MAX];
 
-    snprintf(url, sizeof(url), "%.*s%s", (int)len - (host->url[len - 1] == '/'), host->url, path);
-    return route_url_called_sink(conf, url) != NULL;
+    return route_url_called_sink(conf, url_join(host->url, path, url)) != NULL;
 }
 
 /* exact: the endpoint is known to be meant for these hosts, without a further prefix. */

@@ -39,7 +39,7 @@ static void check_exceptions(struct doctor *d, const struct conf_sink *forward, 
 void doctor_rule(struct doctor *d, const struct conf_sink *forward, const char *url)
 {
     const struct conf_endpoint *e = forward->forwarded;
-    const struct url parts = url_split(url);
+    char host[URL_HOST_MAX];
     const int failed = d->failed;
     struct rule_result result;
 
@@ -58,8 +58,8 @@ void doctor_rule(struct doctor *d, const struct conf_sink *forward, const char *
                       e->name);
     if (d->failed == failed)
         doctor_report(d, DOCTOR_OK, "rule",
-                      "%s; forwards and browsers bypass it. The provider must call the host %.*s",
-                      result.detail, (int)(parts.port - parts.host), parts.host);
+                      "%s; forwards and browsers bypass it. The provider must call the host %s",
+                      result.detail, url_host(url, host));
 }
 
 bool doctor_declared_rule(struct doctor *d, const struct conf *conf, const char *url)

@@ -8,6 +8,7 @@
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/pem.h"
+#include "common/url.h"
 #include "conf/known_secrets.h"
 #include "conf/route_url.h"
 #include "conf/tenant.h"
@@ -375,24 +376,17 @@ static const char *find_base_url(struct signer *signer)
     return signer->conf->base_url != NULL ? signer->conf->base_url : find_local_url(signer);
 }
 
-static void write_endpoint_url(struct signer *signer, struct buf *url)
-{
-    const char *base = find_base_url(signer);
-    size_t len = strlen(base);
-
-    buf_add(url, base, len - (base[len - 1] == '/'));
-    buf_text(url, signer->path);
-}
-
 enum status signer_target_url(struct signer *signer, const char *given, struct buf *url)
 {
+    char joined[URL_JOINED_MAX];
+
     if (given != NULL)
         buf_text(url, given);
     else if (signer->path != NULL && signer->conf->base_url == NULL &&
              signer->conf->errors[JOB_NONE] != NULL) /* the ignored line may be base_url */
         return cmd_fail(ST_CONF, "nothing was sent: correct the configuration, or use --url URL");
     else if (signer->path != NULL)
-        write_endpoint_url(signer, url);
+        buf_text(url, url_join(find_base_url(signer), signer->path, joined));
     else
         return cmd_fail(ST_USAGE, "no target URL: use --url URL");
     if (signer->policy.url == NULL)

@@ -3,6 +3,7 @@
 #include "admin/base_url.h"
 #include "cli/print.h"
 #include "common/jsonbuild.h"
+#include "common/url.h"
 #include "provider/url_check.h"
 #include "server_errors.h"
 
@@ -24,15 +25,13 @@ static const struct conf_endpoint *choose_endpoint(const struct conf *conf, size
 static enum status write_url(const struct conf *conf, size_t bytes, struct buf *url)
 {
     const struct conf_endpoint *e = choose_endpoint(conf, bytes);
-    size_t len;
+    char joined[URL_JOINED_MAX];
 
     if (conf->base_url == NULL)
         return cmd_fail(ST_USAGE, "no target URL: give one, or set base_url in the configuration");
     if (e == NULL)
         return cmd_fail(ST_USAGE, "no endpoint with a path of its own accepts %zu bytes", bytes);
-    len = strlen(conf->base_url);
-    buf_add(url, conf->base_url, len - (conf->base_url[len - 1] == '/'));
-    buf_text(url, e->path);
+    buf_text(url, url_join(conf->base_url, e->path, joined));
     return ST_OK;
 }
 

@@ -3,6 +3,7 @@
 
 #include "admin/rule_text.h"
 #include "cli/installed.h"
+#include "common/text.h"
 #include "common/url.h"
 #include "conf/route_url.h"
 
@@ -15,36 +16,37 @@ static void print_rule(const struct rule_server *server, const struct conf *conf
                        const struct conf_endpoint *e)
 {
     const char *base = conf->base_url != NULL ? route_url_path(conf->base_url) : "";
-    size_t len = strlen(base);
-    char target[2 * CONF_PATH_MAX];
+    char target[URL_JOINED_MAX];
     struct buf rule;
 
-    if (len > 0 && base[len - 1] == '/')
-        len--;
-    snprintf(target, sizeof(target), "%.*s%s", (int)len, base, e->path);
     buf_init(&rule, RULE_MAX);
-    rule_text(server, e, target, &rule);
+    rule_text(server, e, url_join(base, e->path, target), &rule);
     if (!buf_failed(&rule))
         printf("   For %s, put it %s.\n\n%s\n", server->title, server->place, rule.data);
     buf_release(&rule);
 }
 
-static void print_quoted(const char *text)
+static void print_check(const struct setup *s, const struct conf_endpoint *e, int number)
 {
-    putchar('\'');
-    for (; *text != '\0'; text++) {
-        if (*text == '\'')
-            fputs("'\\'", stdout);
-        putchar(*text);
+    struct buf words;
+
+    buf_init(&words, RULE_MAX);
+    if (s->named) {
+        buf_text(&words, "--config ");
+        text_shell_word(&words, s->conf);
+        buf_text(&words, " ");
     }
-    putchar('\'');
+    text_shell_word(&words, e->url);
+    if (!buf_failed(&words))
+        printf("%d. Check the rule: %shookonce doctor %s\n", number, s->root ? "sudo " : "",
+               words.data);
+    buf_release(&words);
 }
 
 int setup_print_rule_steps(const struct setup *s, const struct conf *conf,
                            const struct conf_endpoint *e, int number)
 {
-    const struct url url = url_split(e->url);
-    char path[CONF_PATH_MAX];
+    char path[CONF_PATH_MAX], host[URL_HOST_MAX];
 
     if (e->rule == RULE_FRONT)
         printf("%d. Copy the front into the shop's document root:\n   %s\n   " RULE_FRONT_CAUTION
@@ -60,15 +62,12 @@ int setup_print_rule_steps(const struct setup *s, const struct conf *conf,
         if (s->server == NULL || strcmp(s->server->name, rule_servers[i].name) == 0)
             print_rule(&rule_servers[i], conf, e);
     }
-    printf("%d. Check the rule: %shookonce doctor ", number++, s->root ? "sudo " : "");
-    if (s->named)
-        printf("--config %s ", s->conf);
-    print_quoted(e->url);
-    printf("\n   Then cause a real event: nothing else proves that the secret is right,\n"
-           "   and that the provider calls the host %.*s, as the rule requires.\n"
+    print_check(s, e, number++);
+    printf("   Then cause a real event: nothing else proves that the secret is right,\n"
+           "   and that the provider calls the host %s, as the rule requires.\n"
            "   If your plugin is known to fail with a status of 2xx, see\n"
            "   %s\n",
-           (int)(url.port - url.host), url.host, installed_guide("start/keep-url.md", path));
+           url_host(e->url, host), installed_guide("start/keep-url.md", path));
     /* A gateway's instructions begin with where to enter the URL, which does not apply here. */
     if (e->policy.scheme->gateway != NULL && strchr(e->preset->setup, ';') != NULL)
         printf("   For %s,%s.\n", e->preset->title, strchr(e->preset->setup, ';') + 1);

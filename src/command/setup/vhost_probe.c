@@ -2,6 +2,7 @@
 #include "vhosts.h"
 
 #include "common/digest.h"
+#include "common/url.h"
 #include "http/web.h"
 
 #include <ctype.h>
@@ -19,9 +20,9 @@ struct reply {
 /* A placeholder such as {tenant} loses its braces, and so becomes a value. */
 static void write_url(const struct vhost *host, const char *path, struct buf *url)
 {
-    size_t len = strlen(host->url);
+    char base[URL_JOINED_MAX];
 
-    buf_add(url, host->url, len - (host->url[len - 1] == '/'));
+    buf_text(url, url_join(host->url, "", base));
     for (; *path != '\0'; path++) {
         if (isalnum((unsigned char)*path) || strchr("/-._~", *path) != NULL)
             buf_add(url, path, 1);

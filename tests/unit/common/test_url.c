@@ -59,3 +59,20 @@ Test(url, parts_of_any_text_are_in_order)
             cr_assert_fail("%s", text);
     }
 }
+
+Test(url, host_has_no_login_or_port)
+{
+    char host[URL_HOST_MAX];
+
+    cr_expect_str_eq(url_host("https://me:pw@example.org:8443/a?b", host), "example.org");
+    cr_expect_str_eq(url_host("http://[::1]:80", host), "[::1]");
+}
+
+Test(url, join_has_one_slash)
+{
+    char url[URL_JOINED_MAX];
+
+    cr_expect_str_eq(url_join("https://example.org/", "/a", url), "https://example.org/a");
+    cr_expect_str_eq(url_join("https://example.org/b", "/a", url), "https://example.org/b/a");
+    cr_expect_str_eq(url_join("", "/a", url), "/a");
+}
