@@ -41,6 +41,8 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 20
+      # The tests of the services give them the system's usual PATH, which lacks the directory of setup-node.
+      - run: ln -s "$(command -v node)" "$(command -v npm)" "$(command -v npx)" /usr/local/bin/
       - run: .ci/run "$STEP"
         env:
           STEP: ${{ inputs.step }}

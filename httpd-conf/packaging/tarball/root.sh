@@ -7,7 +7,7 @@
 # existing DIR is kept only if its packages are still the newest. Does not need root.
 #   MIRROR            a Debian mirror (default: the one in apt's sources)
 #   SECURITY_MIRROR   a mirror of Debian's security updates (default: the same)
-#   LIBC_MIRROR       where Debian 11 is, once it has moved to Debian's archive (default: MIRROR)
+#   LIBC_MIRROR       where Debian 11 is (default: MIRROR while that has it, and then Debian's archive)
 set -eu
 c_library=bullseye
 libraries=bookworm
@@ -45,10 +45,10 @@ apt() {
 
 update() {
     by="[signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]" mirror=$here/../../../tests/tools/mirror.sh
-    main=${MIRROR:-$("$mirror")} security=${SECURITY_MIRROR:-$("$mirror" Debian-Security)}
+    main=$("$mirror") security=${SECURITY_MIRROR:-$("$mirror" Debian-Security)}
     [ -n "$main" ] || fail "apt has no Debian source: run apt-get update, or set MIRROR to a Debian mirror's URL"
     cat >apt/sources.list <<LIST
-deb $by ${LIBC_MIRROR:-$main} $c_library main
+deb $by ${LIBC_MIRROR:-$("$mirror" Debian $c_library)} $c_library main
 deb $by $main $libraries main
 deb-src $by $main $libraries main
 deb $by ${security:-$main-security} $libraries-security main

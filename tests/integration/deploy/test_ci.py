@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 import subprocess
+import tempfile
 import unittest
 import unittest.mock
 
@@ -19,6 +20,18 @@ def steps_of_script(variable: str) -> list[str]:
 
 def steps_of_workflow(name: str) -> list[str]:
     return re.search(r"(?m)^ *step: \[(.*)\]$", (ROOT / ".github/workflows" / name).read_text())[1].split(", ")
+
+
+class Mirror(unittest.TestCase):
+    def test_a_release_that_has_left_the_mirror_comes_from_the_archive(self):
+        with tempfile.TemporaryDirectory() as directory:
+            def source():
+                return subprocess.check_output([ROOT / "tests/tools/mirror.sh", "Debian", "bullseye"], text=True,
+                                               env={**os.environ, "MIRROR": "copy:" + directory}).strip()
+            self.assertRegex(source(), "^http://archive")
+            pathlib.Path(directory, "dists/bullseye").mkdir(parents=True)
+            pathlib.Path(directory, "dists/bullseye/InRelease").write_text("Codename: bullseye\n")
+            self.assertEqual(source(), "copy:" + directory)
 
 
 class Workflows(unittest.TestCase):

@@ -151,7 +151,7 @@ class Host:
         os.chmod(self.path("var/log/apache2"), 0o700)
 
     def install(self, release, packages):
-        mirror = subprocess.run([hook.TESTS + "/tools/mirror.sh"], check=True, capture_output=True, text=True).stdout.strip()
+        mirror = subprocess.run([hook.TESTS + "/tools/mirror.sh", "Debian", release], check=True, capture_output=True, text=True).stdout.strip()
         subprocess.run(["mmdebstrap", "--quiet", "--variant=extract", "--include=" + ",".join(
             ("base-files", "libc6", *packages)), release, self.dir, mirror], check=True)
 
