@@ -178,6 +178,7 @@ hosting: all ## build for a host that has libcrypto and libpq, in build/hosting
 # The archives' programs link against an older C library, and all others statically. In $(TARBALL), root.sh builds
 # the sysroot, the C files adapt its libraries to the hosts, and pack.sh says which files go where.
 # -Os keeps an archive under the usual upload limit, 8 MiB. ARCHS=x86_64 builds only that architecture.
+# DIST_ALSO names further programs to link in the same way, for a benchmark.
 ARCHS = x86_64 aarch64
 TARBALL = httpd-conf/packaging/tarball
 DIST = $(abspath $(B)-dist)
@@ -190,7 +191,7 @@ dist: sdk ## build self-contained archives for x86-64 and arm64 Linux with glibc
 		$(TARBALL)/root.sh $$dir/inside $$arch; \
 		$(SUBMAKE) B=$$dir CC=$$dir/inside/cc OPT=-Os PQ_CFLAGS= JSON_CFLAGS= CPPFLAGS="-include $$dir/inside/bundled.h" \
 			SHIMS="glibc libpq openssl" LDFLAGS="-s -Wl,--no-eh-frame-hdr,--gc-sections $(WRAPPED:%=-Wl,--wrap=%)" \
-			LIBS="-ljson-c -lcurl -lpq -lpgcommon -lpgport -lssl -lcrypto -ldl -lpthread" all $$dir/hookonce-front.php; \
+			LIBS="-ljson-c -lcurl -lpq -lpgcommon -lpgport -lssl -lcrypto -ldl -lpthread" all $$dir/hookonce-front.php $(DIST_ALSO:%=$$dir/%); \
 		$(TARBALL)/pack.sh $$dir $(B)/sdk; done
 
 $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi: $(SHIMS:%=$(B)/shims/%.o)

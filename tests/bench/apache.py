@@ -1,4 +1,5 @@
 """New payments through each Apache configuration of httpd-conf, and through a hand-written receiver under PHP-FPM.
+Plain CGI is also measured with the archive, which this script builds, with php-cgi, and with a program that only logs in.
 Prints medians of alternating runs. Needs root, because the configurations name their users.
     [B=BUILD] python3 tests/bench/apache.py [--rounds N] [--events N] [--only RECEIVER...] [--baseline BUILD]
 """
@@ -15,9 +16,10 @@ import hook
 import servers
 from bench import HERE, pss_mb
 
-PACKAGES = "apache2", "libapache2-mod-fcgid", "spawn-fcgi", "multiwatch", "php-fpm", "php-pgsql"
-SHIPPED, PHP = ("proxy-fcgi", "fcgid", "cgid"), ("php-persistent", "php")
-CONNECT_PER_REQUEST = "cgid", "php"
+PACKAGES = "apache2", "libapache2-mod-fcgid", "spawn-fcgi", "multiwatch", "php-fpm", "php-cgi", "php-pgsql"
+SHIPPED, PHP, OTHER_CGI = ("proxy-fcgi", "fcgid", "cgid", "archive"), ("php-persistent", "php"), ("php-cgi", "login")
+RECEIVERS = SHIPPED + PHP + OTHER_CGI
+CONNECT_PER_REQUEST = "cgid", "archive", "php", *OTHER_CGI
 # As many processes as spawn-fcgi.sh starts and apache-fcgid.conf allows.
 FPM_CONF = """[global]
 error_log = {dir}/var/log/apache2/fpm.log
@@ -36,12 +38,22 @@ PHP_ROUTE = """Alias /webhooks/stripe /var/www/html/receiver.php
     SetHandler proxy:unix:/run/fpm.sock|fcgi://php
 </Files>
 """
+# php-cgi loads only PDO's extensions, and is started without a shell.
+PHP_INI = "extension = pdo\nextension = pdo_pgsql\ncgi.force_redirect = 0\n"
+CGI_VARIABLES = """SetEnv DATABASE "{database}"
+SetEnv DATABASE_URL "{database}"
+SetEnv STRIPE_WEBHOOK_SECRET {secret}
+SetEnv PHPRC {dir}/etc/php.ini
+SetEnv PHP_INI_SCAN_DIR /nonexistent
+"""
 
 Result = collections.namedtuple("Result", "rate p50_ms p99_ms postgres_ms pss_mb")
 
 
 def configure_hookonce(stack, name, db, build):
     """Returns Apache, and a function that lists the resident responders."""
+    if name == "archive":
+        name, build = "cgid", deployment.archive(build)
     spawned = name == "proxy-fcgi"
     web = servers.Instance("apache", "apache-%s.conf" % name, servers.SPAWN_USER[1] if spawned else "www-data", spawned)
     stack.callback(web.stop)
@@ -62,21 +74,41 @@ def configure_php(stack, name, db):
     return web, lambda: deployment.with_descendants([fpm.pid]) - {fpm.pid}
 
 
+def configure_other_cgi(stack, name, db):
+    """The same for a program that takes the responder's place in apache-cgid.conf."""
+    web = servers.Instance("apache", "apache-cgid.conf")
+    stack.callback(web.stop)
+    with open(web.conf, "a") as conf:
+        conf.write(CGI_VARIABLES.format(dir=web.dir, database=db.url, secret=hook.SECRET))
+    program = "/usr/local/lib/hookonce/hookonce.fcgi"
+    if name == "login":
+        shutil.copy(deployment.archive(hook.BUILD) + "/connect", web.path(program))
+    else:
+        web.write("/etc/php.ini", PHP_INI)
+        with open(HERE + "/receiver.php") as f:
+            web.write(program, "#!%s\n%s" % (shutil.which("php-cgi"), f.read()), 0o755)
+    return web, lambda: []
+
+
 class Site:
     """One receiver behind an Apache of its own, with a new database."""
 
     def __init__(self, stack, server, name, build):
         self.server, self.name, self.db, self.sent = server, name, server.database(build), 0
-        self.web, self.responders = configure_php(stack, name, self.db) if name in PHP else configure_hookonce(stack, name, self.db, build)
+        if name in SHIPPED:
+            self.web, self.responders = configure_hookonce(stack, name, self.db, build)
+        else:
+            self.web, self.responders = (configure_php if name in PHP else configure_other_cgi)(stack, name, self.db)
         self.web.start()
 
     def measure(self, connections, events):
         """Slow cases get fewer events, so that all runs take a similar time."""
-        count = max(connections, events // (4 if connections == 1 else 1) // (20 if self.name in CONNECT_PER_REQUEST else 1))
+        count = max(connections, events // (4 if connections == 1 else 1) // (8 if self.name in CONNECT_PER_REQUEST else 1))
         before = self.server.cpu_seconds()
         load = deployment.send_load(self.web.port, count, connections)
         postgres_ms = 1000 * (self.server.cpu_seconds() - before) / count
-        self.sent += count
+        if self.name != "login":
+            self.sent += count
         rows = self.db.counts("webhook_inbox", "ledger_entries", "outbox")
         assert rows == [self.sent] * 3, "%d events were acknowledged, but the receipts, payments and messages number %s" % (self.sent, rows)
         return Result(count / load["seconds"], load["p50_ms"], load["p99_ms"], postgres_ms,
@@ -99,17 +131,20 @@ def main():
     parser = deployment.argument_parser(__doc__)
     parser.add_argument("--rounds", type=deployment.at_least(1), default=3)
     parser.add_argument("--events", type=deployment.at_least(1), default=1600, help="in each run of a fast receiver with 16 connections")
-    parser.add_argument("--only", choices=SHIPPED + PHP, nargs="+", default=SHIPPED + PHP)
+    parser.add_argument("--only", choices=RECEIVERS, nargs="+", default=RECEIVERS)
     args = parser.parse_args()
     if os.getuid() != 0:
         print("apache.py is skipped: only root can start the shipped configurations", file=sys.stderr)
         return
     subprocess.run([hook.TESTS + "/packages.sh", *PACKAGES], check=True)
+    if {"archive", "login"} & set(args.only):
+        subprocess.run(["make", "-s", "-C", hook.ROOT, "dist", "B=" + os.path.relpath(hook.BUILD, hook.ROOT), "ARCHS=" + os.uname().machine,
+                        "DIST_ALSO=connect"], check=True, stdout=sys.stderr)
     with deployment.cleanup_stack() as stack:
         server, sites = deployment.Server(stack, "autovacuum = off"), {}
         for name in args.only:
             sites[name] = Site(stack, server, name, hook.BUILD)
-            if args.baseline and name in SHIPPED:
+            if args.baseline and name in SHIPPED and (name != "archive" or os.path.isdir(deployment.archive(args.baseline))):
                 sites[name + ", baseline"] = Site(stack, server, name, args.baseline)
         runs = {(label, connections): [] for connections in (1, 16) for label in sites}
         for _ in range(1 + args.rounds):

@@ -1,6 +1,6 @@
 """From the provider's request to a row that a Node application commits exactly once: through hookonce, with pg-boss,
 with DBOS, and without a queue. Prints medians of alternating runs on a private PostgreSQL that flushes its commits.
-    [B=BUILD] python3 tests/bench/application.py [--rounds N] [--events N] [--idle-events N] [--only ROUTE...] [--baseline BUILD]
+    [B=BUILD] python3 tests/bench/application.py [--rounds N] [--events N] [--warm-up N] [--idle-events N] [--only ROUTE...] [--baseline BUILD]
 """
 import collections
 import contextlib
@@ -70,7 +70,7 @@ class Run:
             for process in self.programs:
                 assert process.poll() is None, "%s exited with status %d" % (" ".join(process.args), process.returncode)
             return condition()
-        hook.wait_for(holds, 60, what)
+        hook.wait_for(holds, 180, what)
 
     def last_effect_time(self):
         """Waits for the effects of all events. The sequence is polled first, because counting rows would add to the load."""
@@ -109,7 +109,7 @@ class Run:
 def measure(server, route, build, args):
     with contextlib.ExitStack() as stack:
         run = Run(stack, server, route, build)
-        run.under_load(max(CONNECTIONS, args.events // 4))  # warms up Node's compiler and the connection pools
+        run.under_load(args.warm_up)
         result = Result(*run.under_load(args.events), statistics.median(run.idle_delay_ms() for _ in range(args.idle_events)))
         if build:
             run.wait_for(lambda: run.db.count("outbox", "published_at IS NULL") == 0, "the confirmations")
@@ -136,6 +136,7 @@ def main():
     parser = deployment.argument_parser(__doc__)
     parser.add_argument("--rounds", type=deployment.at_least(1), default=3)
     parser.add_argument("--events", type=deployment.at_least(CONNECTIONS), default=2000, help="sent over %d connections in each run" % CONNECTIONS)
+    parser.add_argument("--warm-up", type=deployment.at_least(CONNECTIONS), default=6000, help="events before those, for Node's compiler")
     parser.add_argument("--idle-events", type=deployment.at_least(1), default=5, help="sent one by one in each run")
     parser.add_argument("--only", choices=ROUTES, nargs="+", default=ROUTES)
     args = parser.parse_args()

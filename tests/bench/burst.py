@@ -25,7 +25,8 @@ import hook
 import servers
 from apache import FPM_CONF, PHP_ROUTE
 from bench import HERE, sh
-from cgi import Tls, archive
+from cgi import Tls
+from deployment import archive
 from cgi_forward import ARCHIVE_CONF
 from sink_receiver import Receiver, event_loop
 

@@ -23,6 +23,7 @@ import hook
 from bench import HERE, PATH
 from certificates import Certificate
 from cgi_forward import ARCHIVE_CONF
+from deployment import archive
 from receiver import Route
 
 PHP = ["php-cgi", "-n", "-d", "extension=pdo", "-d", "extension=pdo_pgsql"]
@@ -96,10 +97,6 @@ class Site:
         assert (len(self.application.requests) if self.forwards else self.db.count("ledger_entries")) == len(self.times)
         program, postgres = zip(*self.times[WARM_UP:])
         return statistics.median(program), statistics.mean(postgres)
-
-
-def archive(build: str) -> str:
-    return "%s-dist/%s" % (build, os.uname().machine)
 
 
 def children_seconds() -> float:

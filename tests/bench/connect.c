@@ -13,6 +13,8 @@ int main(void)
                                    (void *)EVP_MAC_fetch};
     PGconn *conn = PQconnectdb(getenv("DATABASE_URL"));
 
+    while (getchar() != EOF) /* an unread body would reset the connection to the web server */
+        continue;
     printf("Status: %d x\r\nContent-Length: 0\r\n\r\n",
            used[0] != NULL && PQstatus(conn) == CONNECTION_OK ? 200 : 500);
     PQfinish(conn);

@@ -36,6 +36,11 @@ def send_load(port, count, connections):
     return load
 
 
+def archive(build):
+    """The directory in which make dist builds the archive's programs for this machine."""
+    return "%s-dist/%s" % (build, os.uname().machine)
+
+
 def with_descendants(pids):
     parents = {pid: status[0] for pid, status in process_tree.processes().items()}
     found = set(pids)

@@ -11,11 +11,14 @@ function paymentOf(event) {
   return [event.id, invoice.id, invoice.customer, invoice.amount_paid, invoice.currency];
 }
 
-// Completes a batch of jobs in the transaction of their effects.
-async function startPgBoss() {
+// Completes up to batchSize jobs in the transaction of their effects. With one job, pg-boss pauses between two fetches
+// unless its cached statistics show a backlog, so these are refreshed every second.
+async function startPgBoss(batchSize) {
   const { PgBoss } = await import("pg-boss");
-  const boss = new PgBoss({ connectionString, max: concurrency + 4 }).on("error", console.error);
-  const workers = { batchSize: 20, localConcurrency: concurrency, pollingIntervalSeconds: 0.5, transactional: true, burstWhenBatchFull: true };
+  const statistics = batchSize === 1 ? { superviseIntervalSeconds: 1, monitorIntervalSeconds: 1, queueCacheIntervalSeconds: 1 } : {};
+  const burst = batchSize === 1 ? { burstWhenReadyExceeds: 1 } : { burstWhenBatchFull: true };
+  const boss = new PgBoss({ connectionString, max: concurrency + 4, ...statistics }).on("error", console.error);
+  const workers = { batchSize, localConcurrency: concurrency, pollingIntervalSeconds: 0.5, transactional: true, ...burst };
   await boss.start();
   await boss.createQueue("events");
   await boss.work("events", workers, async (jobs, transaction) => {
@@ -39,5 +42,5 @@ async function startGraphileWorker() {
   });
 }
 
-await { "pg-boss": startPgBoss, "graphile-worker": startGraphileWorker }[queue]();
+await { "pg-boss": () => startPgBoss(20), "pg-boss-single": () => startPgBoss(1), "graphile-worker": startGraphileWorker }[queue]();
 if (option === "--install") process.exit(0);

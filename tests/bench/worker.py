@@ -31,11 +31,13 @@ STORE = """INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, 
 
 Queue = collections.namedtuple("Queue", "table unfinished enqueue")
 INBOX = "webhook_inbox", "processed_at IS NULL"
+PG_BOSS = Queue("pgboss.job", "name = 'events' AND state <> 'completed'", "INSERT INTO pgboss.job (name, data) SELECT 'events', event FROM backlog")
 WORKERS = {
     "built-in": Queue(*INBOX, STORE),
     "handler": Queue(*INBOX, BIND % "false" + STORE),
     "handler-shared": Queue(*INBOX, BIND % "true" + STORE),
-    "pg-boss": Queue("pgboss.job", "name = 'events' AND state <> 'completed'", "INSERT INTO pgboss.job (name, data) SELECT 'events', event FROM backlog"),
+    "pg-boss": PG_BOSS,
+    "pg-boss-single": PG_BOSS,
     "graphile-worker": Queue("graphile_worker._private_jobs", "true", "SELECT count(graphile_worker.add_job('book', event::json)) FROM backlog"),
 }
 
@@ -85,17 +87,17 @@ def main():
     args = parser.parse_args()
     cases = {name: (name, hook.BUILD) for name in args.only}
     if args.baseline:
-        cases["baseline"] = "built-in", args.baseline
+        cases.update({name + ", baseline": (name, args.baseline) for name in args.only if WORKERS[name].table == "webhook_inbox"})
     rates = {(name, jobs): [] for jobs in args.jobs for name in cases}
     with deployment.cleanup_stack() as stack:
         server = deployment.Server(stack, "default_toast_compression = lz4", tcp=True)  # as the inbox has it
         for _ in range(args.rounds):
             for (name, jobs), runs in rates.items():
                 runs.append(measure(server, *cases[name], jobs, args.events))
-                print("%-16s %4d %10.0f" % (name, jobs, runs[-1]), file=sys.stderr, flush=True)
-    print("\nPayments a second. Each was booked once.\nworker           jobs     median    slowest    fastest")
+                print("%-24s %4d %10.0f" % (name, jobs, runs[-1]), file=sys.stderr, flush=True)
+    print("\nPayments a second. Each was booked once.\nworker                   jobs     median    slowest    fastest")
     for (name, jobs), runs in rates.items():
-        print("%-16s %4d %10.0f %10.0f %10.0f" % (name, jobs, statistics.median(runs), min(runs), max(runs)))
+        print("%-24s %4d %10.0f %10.0f %10.0f" % (name, jobs, statistics.median(runs), min(runs), max(runs)))
 
 
 if __name__ == "__main__":
