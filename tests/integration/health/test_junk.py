@@ -34,6 +34,7 @@ class Stripe(health_case.Case):
         body = b'{"event_id": "evt_1", "event_type": "transaction.completed"}'
         self.reject([(hook.variables(body), body)] * 3)
         self.assertEqual([(f["code"], f["severity"], f["count"]) for f in self.findings()], [("deliveries_rejected", "ok", 3)])
+        self.assertRegex(self.ok("causes"), r"^- +billing: 3 rejected")  # no age, because there was no last event
         self.pay()
         self.assertEqual(self.findings(), [])
 
