@@ -74,12 +74,9 @@ class Parking(Forward):
         self.retry("m1")
         self.assertParked()
         self.db.sql("DELETE FROM webhook_handlers")
+        self.assertIn('"outcome": "ignored"', self.cli("preview", "m1", "--json"))
         self.retry("m1")
         self.assertLeftToRoute()
-
-    def test_preview(self):
-        self.forwarded("accepted")
-        self.assertNotIn("park", self.cli("preview", "m1"))
 
     def test_after_a_pause(self):
         self.write_conf(ENDPOINT)
