@@ -257,7 +257,7 @@ exempt_responder() { # DIRECTORY
     file=$1/.htaccess
     if needs_repair "$file"; then
         write_exemption "$file" && : >$state/repaired || return
-        say "$file now passes the header Authorization on: see hookonce/guides/releases/1.7.0.md"
+        say "$file now passes the header Authorization on: see hookonce/guides/releases/older-upgrades.md#from-160"
     elif [ ! -e "$file" ] || [ "$(cat "$file")" = "$(large_section)" ]; then
         awaits_exemption "$file" && has_site_rules "$1" || return 0
         write_exemption "$file" || return

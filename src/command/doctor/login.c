@@ -22,7 +22,7 @@ void doctor_login(struct doctor *d, const char *path)
                       server->login_lines,
                       access(server->dashboard.file, F_OK) == 0 ? server->dashboard.file
                                                                 : "the dashboard's configuration",
-                      server->unit, installed_guide("releases/1.3.0.md", guide));
+                      server->unit, installed_guide("releases/older-upgrades.md", guide));
     else
         d->checks_passwords = web_server_uses(server, &server->dashboard, WEB_DASHBOARD_SOCKET);
 }
