@@ -38,6 +38,10 @@ struct preset {
     const char *setup; /* steps at the provider, without a final full stop */
     const char *note;  /* a limit or caveat that no key expresses; may be NULL */
     const char *yours; /* the "yours = KEY = VALUE" lines, which the user completes; or NULL */
+    /* A gateway's file says in "url_step" where to enter the URL, and has only the other steps in
+     * "setup". The member setup joins both. This member, which is not a key, has the other steps
+     * alone, for an endpoint that keeps its route's URL. NULL without url_step. */
+    const char *other_steps;
     /* For a gateway (gateway.h): what its signature does not cover, in sentences; else NULL. */
     const char *not_signed;
     /* How setup asks for a secret that is not a signing secret; may be NULL. */

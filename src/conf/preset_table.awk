@@ -18,7 +18,7 @@ function end_line(    at, key, value) {
     at = index(line, " = ")
     key = substr(line, 1, at - 1)
     value = substr(line, at + 3)
-    if (key ~ /^(title|payments|evidence|time_source|object_time|setup|note|not_signed|prompt|success_text|cloudevents|sometimes_unsigned|retry_exception|fetched_singly|second_signature|companions|renew|other_headers|spellings|signature_list|ignores_age|renews_in_body)$/) {
+    if (key ~ /^(title|payments|evidence|time_source|object_time|url_step|setup|note|not_signed|prompt|success_text|cloudevents|sometimes_unsigned|retry_exception|fetched_singly|second_signature|companions|renew|other_headers|spellings|signature_list|ignores_age|renews_in_body)$/) {
         if (key in row)
             fail(key " is given twice")
         row[key] = value
@@ -49,6 +49,12 @@ function end_file(    name) {
         fail("time_source and object_time need event_time")
     if (row["object_time"] !~ /^(body:.+\..+)?$/)
         fail("object_time must be body:OBJECT.MEMBER")
+    if (row["not_signed"] != "" && row["url_step"] == "")
+        fail("a gateway needs url_step")
+    if (row["url_step"] != "") {
+        row["other_steps"] = row["setup"]
+        row["setup"] = row["url_step"] "; " row["setup"]
+    }
     sub(/-/, "_", row["evidence"])
     print "    {.name = " quoted(name) ", .title = " quoted(row["title"]) ","
     print "     .payments = " (row["payments"] == "on") ","
@@ -57,6 +63,7 @@ function end_file(    name) {
     print "     .time_source = " quoted(row["time_source"]) ","
     print "     .object_time = " quoted(row["object_time"]) ","
     print "     .setup = " quoted(row["setup"]) ", .note = " quoted(row["note"]) ","
+    print "     .other_steps = " quoted(row["other_steps"]) ","
     print "     .not_signed = " quoted(row["not_signed"]) ","
     print "     .retry_exception = " quoted(row["retry_exception"]) ","
     print "     .prompt = " quoted(row["prompt"]) ","

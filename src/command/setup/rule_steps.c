@@ -68,8 +68,7 @@ int setup_print_rule_steps(const struct setup *s, const struct conf *conf,
            "   If your plugin is known to fail with a status of 2xx, see\n"
            "   %s\n",
            url_host(e->url, host), installed_guide("start/keep-url.md", path));
-    /* A gateway's instructions begin with where to enter the URL, which does not apply here. */
-    if (e->policy.scheme->gateway != NULL && strchr(e->preset->setup, ';') != NULL)
-        printf("   For %s,%s.\n", e->preset->title, strchr(e->preset->setup, ';') + 1);
+    if (e->preset != NULL && e->preset->other_steps != NULL)
+        printf("   For %s, %s.\n", e->preset->title, e->preset->other_steps);
     return number;
 }
