@@ -220,6 +220,7 @@ release: ## build all files of a release from the last commit, in build/release
 UNITS = $(wildcard $(addprefix httpd-conf/systemd/*.,service socket timer target))
 CONF_FILES = $(wildcard httpd-conf/*.* httpd-conf/systemd/* httpd-conf/monitoring/*)
 GUIDES = $(sort $(shell find src/doc -type f ! -name '*.pyc'))
+SDK_PAGES = $(wildcard src/sdk/*.md src/sdk/*/*.md)
 sdk_files = $(sort $(shell find $(B)/sdk/$(1) -type f 2>/dev/null))
 CLUSTER_CODE = $(wildcard httpd-conf/cluster/*.py httpd-conf/cluster/*.sql)
 PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGIDIR)/hookonce.fcgi \
@@ -231,6 +232,7 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	$(foreach f,$(filter-out $(CLUSTER_CODE) %/hookonce-cluster.sh,$(wildcard httpd-conf/cluster/*.*)),644:$(f):$(DOCDIR)/$(f)) \
 	644:README.md:$(DOCDIR)/README.md \
 	$(foreach f,$(GUIDES),644:$(f):$(f:src/doc/%=$(DOCDIR)/guides/%)) \
+	$(foreach f,$(SDK_PAGES),644:$(f):$(f:src/%=$(DOCDIR)/%)) \
 	$(foreach f,$(call sdk_files,examples),644:$(f):$(f:$(B)/sdk/%=$(DOCDIR)/guides/%)) \
 	$(foreach f,$(call sdk_files,packages),644:$(f):$(SDKDIR)/$(notdir $(f))) \
 	$(foreach f,$(MAN),644:$(f):$(MANDIR)/man$(subst .,,$(suffix $(f)))/$(notdir $(f))) \
@@ -253,11 +255,11 @@ $(B)/hookonce.bash: $(B)/hookonce
 # What sudo make had to build goes to the owner of the checkout, who could otherwise neither rebuild nor remove it.
 RESTORE_OWNER = $(if $(filter $(CURDIR)/%,$(abspath $(B))),chown -fhR --from=0 --reference=. $(B) || true)
 
-# Each file is replaced in one step: web servers start the programs meanwhile. Releases up to 1.4 had their guides directly in guides/.
+# Each file is replaced in one step: web servers start the programs meanwhile. Pages that only an earlier release had are removed.
 # Earlier releases' packages stay, because an application's build may name them.
 install: all sdk $(B)/hookonce.bash $(B)/hookonce-front.php ## install under $(DESTDIR)$(PREFIX)
 	@$(RESTORE_OWNER)
-	@rm -f $(DESTDIR)$(DOCDIR)/guides/*.md
+	@rm -f $(DESTDIR)$(DOCDIR)/guides/*.md $(DESTDIR)$(DOCDIR)/guides/*/*.md
 	@set -e; for place in $(PLACES); do \
 		mode=$${place%%:*}; to=$(DESTDIR)$${place##*:}; from=$${place#*:}; from=$${from%:*}; \
 		case $$from in $(B)/*) install -D -m $$mode $$from $$to.new ;; \
@@ -269,7 +271,7 @@ uninstall: sdk ## remove the installed files (use the same PREFIX)
 	@$(RESTORE_OWNER)
 	@for place in $(PLACES); do rm -f $(DESTDIR)$${place##*:}; done
 	@rm -f $(DESTDIR)$(SDKDIR)/hookonce-*[0-9].[0-9]*
-	@find $(DESTDIR)$(DOCDIR)/guides -type d -empty -delete 2>/dev/null || true
+	@find $(DESTDIR)$(DOCDIR)/guides $(DESTDIR)$(DOCDIR)/sdk -type d -empty -delete 2>/dev/null || true
 	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR) $(FCGIDIR) \
 		$(SDKDIR) $(PREFIX)/share/hookonce; do \
 		rmdir $(DESTDIR)$$folder 2>/dev/null || true; done

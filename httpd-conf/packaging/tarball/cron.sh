@@ -103,7 +103,7 @@ AuthBasicProvider file
 AuthUserFile "$PWD/$users"
 Require valid-user
 ErrorDocument 401 default
-ErrorDocument 403 "This host may not run programs here: see 'Hosts without cgi-bin' in the shared-hosting guide."
+ErrorDocument 403 "This host may not run programs here: see 'Hosts without cgi-bin' in hookonce/guides/deploy/archive.md."
 <IfModule mod_setenvif.c>
     SetEnvIf Authorization "(.+)" HTTP_AUTHORIZATION=\$1
 </IfModule>
@@ -286,7 +286,7 @@ check_exemption() { # HTACCESS
         case $(ask 0) in
         500 | '') replace_file "$1" "$written"; return 1 ;; # the cause is elsewhere
         esac
-        say "this host forbids the new lines in $1, so they were removed again: see \"Sites with rewrite rules\" in the shared-hosting guide"
+        say "this host forbids the new lines in $1, so they were removed again: see \"The site's rewrite rules\" in hookonce/guides/deploy/archive.md"
     fi
     rm $unchecked_exemption
 }

@@ -60,6 +60,9 @@ done
 find src/doc -type f ! -name '*.pyc' ! -name '*.png' | while read -r file; do
     sed -f httpd-conf/packaging/guide-links.sed "$file" | put 644 /dev/stdin "hookonce/guides/${file#src/doc/}"
 done
+for file in src/sdk/*.md src/sdk/*/*.md; do
+    sed -f httpd-conf/packaging/guide-links.sed "$file" | put 644 /dev/stdin "hookonce/${file#src/}"
+done
 for file in $(cd "$sdk" && find examples -type f); do
     put 644 "$sdk/$file" "hookonce/guides/$file"
 done

@@ -62,7 +62,7 @@ enum status setup_warn_of_dump(struct db *db)
             "pg_dump as the role %s cannot read hookonce's tables in the schema %s. It needs a grant, "
             "or must leave them out: see \"Your application's backup\" in %s",
             db_value(rows, row, ROLE), db_value(rows, row, INBOX_SCHEMA),
-            installed_guide("deploy/database.md#share-a-database-with-an-application", guide));
+            installed_guide("deploy/database.md", guide));
     db_rows_free(rows);
     return ST_OK;
 }

@@ -12,6 +12,7 @@ import stack_behaviours
 ROOT = pathlib.Path(hook.ROOT).resolve()
 README = ROOT / "README.md"
 GUIDES = guides.PAGES
+ALL_PAGES = [*GUIDES, *guides.ELSEWHERE.values()]
 INDEX = guides.DIRECTORY.resolve() / "README.md"
 FIRST_PAGES = [guides.path(name) for name in (
     "quickstart", "install", "shared-hosting", "forwarding", "exactly-once", "production", "troubleshooting")]
@@ -24,6 +25,11 @@ RELEASED_ANCHORS = {
     "contributing": {"architecture"}, "database": {"migrations", "roles", "tables"}, "handlers": {"examples"}, "sites": {"systemd-and-cron"},
     "install": {"connect-a-web-server", "run-under-systemd", "run-without-a-daemon", "set-up-manually"},
 }
+
+
+def shipped_texts():
+    return [file.read_text(errors="replace") for directory in ("db", "httpd-conf", "include", "src") for file in (ROOT / directory).rglob("*")
+            if file.is_file() and file.suffix not in (".md", ".png", ".pyc") and "presets" not in file.parts and "samples" not in file.parts]
 
 
 class Protocol(unittest.TestCase):
@@ -74,9 +80,9 @@ class Links(unittest.TestCase):
             page.write_text("# One, two\n```sh\n# comment\n```\n[ok](#one-two) [ok](a.md) [bad](b.md) [bad](a.md#comment)\n")
             self.assertEqual(len(guides.broken_links([page])), 2)
 
-    def test_every_guide_is_two_links_from_the_readme(self):
+    def test_every_page_is_in_an_index(self):
         self.assertLessEqual({(page, "") for page in (INDEX, *FIRST_PAGES)}, guides.links(README))
-        self.assertLessEqual({(page, "") for page in GUIDES if page != INDEX}, guides.links(INDEX))
+        self.assertLessEqual({(page, "") for page in GUIDES if page != INDEX}, guides.links(INDEX) | guides.links(INDEX.parent / "scale/README.md"))
 
     def test_released_anchors_exist(self):
         for guide, anchors in RELEASED_ANCHORS.items():
@@ -84,12 +90,17 @@ class Links(unittest.TestCase):
 
     @hook.long
     def test_guides_that_shipped_files_name_exist(self):
-        files = [file for directory in ("db", "httpd-conf", "include", "src") for file in (ROOT / directory).rglob("*")
-                 if file.is_file() and file.suffix not in (".md", ".png", ".pyc") and "presets" not in file.parts and "samples" not in file.parts]
-        named = {found for file in files for found in re.findall(r"(?<![\w-])(?:(?!doc/|guides/)([a-z]+)/)?((?:[a-z-]+|\d\.\d\.\d)\.md)(?:#([\w-]+))?", file.read_text(errors="replace"))}
-        existing = {(directory, page.name, fragment) for page in GUIDES for directory in ("", page.parent.name)
+        named = {found for text in shipped_texts()
+                 for found in re.findall(r"(?<![\w-])(?:(?!doc/|guides/)([a-z]+)/)?((?:[a-z-]+|\d\.\d\.\d)\.md)(?:#([\w-]+))?", text)}
+        existing = {(directory, page.name, fragment) for page in ALL_PAGES for directory in ("", page.parent.name)
                     for fragment in ("", *guides.anchors(page))}
         self.assertEqual(named - existing, set())
+
+    @hook.long
+    def test_sections_that_shipped_files_name_exist(self):
+        named = {title for text in shipped_texts() for title in re.findall(r'(?:[Ss]ee|under) \\?"([A-Z][^"\\\n]+)\\?" in ', text)}
+        self.assertIn("Raise concurrency", named)
+        self.assertEqual(named - {title for page in ALL_PAGES for title in re.findall(r"(?m)^#+ (.*)", guides.prose(page))}, set())
 
 
 class Names(unittest.TestCase):
@@ -140,7 +151,7 @@ class Contents(hook.Case):
 
     def test_named_files_exist(self):
         files = [str(file) for directory in ("db", "httpd-conf", "include", "src", "tests") for file in (ROOT / directory).rglob("*")]
-        named = {name for page in GUIDES for name in re.findall(r"`([a-z][a-z0-9_/.-]*\.(?:c|h|py|sh|sql|conf|json|example))`", guides.prose(page))}
+        named = {name for page in ALL_PAGES for name in re.findall(r"`([a-z][a-z0-9_/.-]*\.(?:c|h|py|sh|sql|conf|json|example))`", guides.prose(page))}
         named.remove("src/inbox/handler_customer.c")  # the reader creates it
         named.remove("urls.json")  # the programs create it
         self.assertEqual([name for name in named if not any(file.endswith("/" + name) for file in files)], [])
