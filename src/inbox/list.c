@@ -6,6 +6,7 @@
 #include "inbox/receipt_key.h"
 #include "inbox/receive.h"
 #include "plan.h"
+#include "postgres/db_plans.h"
 #include "postgres/wake.h"
 
 #include <stdlib.h>
@@ -214,6 +215,7 @@ static enum status commit_receipts(struct list_job *job)
     int64_t deadline = db_deadline(job->db);
     enum status status = sort_keys(job);
 
+    db_check_plans(job->db);
     for (int pass = 0; status == ST_OK && !all_stored(job); pass++) {
         status = pass == PASSES ? ST_DB_RETRY : receive_elements(job, pass > 0);
         if (status == ST_DB_TIMEOUT && pass == 0 && db_failed_with(job->db, SQLSTATE_LOCK_TIMEOUT))

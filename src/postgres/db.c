@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "db_gate.h"
+#include "db_plan_steps.h"
 #include "db_policies.h"
 #include "db_prepared.h"
 #include "postgres/db.sql.h"
@@ -21,7 +22,7 @@ struct round_trip {
     struct db_step steps[DB_STEPS_MAX];
     size_t count;
     struct db_params limits, schema, gate[DB_GATE_STEPS];
-    struct db_rows *gate_rows;
+    struct db_rows *gate_rows, *plan_rows;
     char statement_ms[16], lock_ms[16];
 };
 
@@ -73,7 +74,7 @@ static void round_trip_init(struct round_trip *t, const struct db *db,
 {
     t->count = 0; /* the steps are too many to clear each time */
     t->limits = t->schema = t->gate[0] = t->gate[1] = (struct db_params){0};
-    t->gate_rows = NULL;
+    t->gate_rows = t->plan_rows = NULL;
     BIND(&t->schema, site, .schema = TEXT(db->schema));
     snprintf(t->statement_ms, sizeof(t->statement_ms), "%d", statement_ms(db, limits));
     snprintf(t->lock_ms, sizeof(t->lock_ms), "%d", limits->lock_ms);
@@ -126,6 +127,8 @@ static void add_batch(struct round_trip *t, const struct db *db, const struct ba
 
         if (i == 0 || !b->shares_commit)
             add_begin(t, db, b->limits);
+        if (i == b->committed && b->often)
+            t->count += plan_steps(db, &t->steps[t->count], &t->plan_rows);
         step = add_step(t, b->statements[i].sql, b->statements[i].params, NULL);
         step->often = b->often;
         step->rows = &b->rows[i];
@@ -209,6 +212,7 @@ static enum status transact_once(struct db *db, struct batch *b)
     if (status == ST_OK)
         status = db_pipeline(db, t.steps + sent, t.count - sent, &commits);
     discard_rows(&t.gate_rows); /* left over if the round trip failed before the version check */
+    discard_rows(&t.plan_rows);
     b->committed += b->shares_commit ? commits * b->count : commits;
     if (status == ST_OK)
         return ST_OK;

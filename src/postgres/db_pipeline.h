@@ -23,8 +23,12 @@ struct db_step {
 };
 
 /* Each transaction takes up to 8 steps for BEGIN, the settings, a statement and COMMIT. The schema
- * gate adds its steps to the first. */
-enum { DB_GATE_STEPS = 2, DB_STEPS_MAX = DB_BATCH_MAX * 8 + DB_GATE_STEPS };
+ * gate and db_plans.c add their steps to the first. */
+enum {
+    DB_GATE_STEPS = 2,
+    DB_PLAN_STEPS = 2,
+    DB_STEPS_MAX = DB_BATCH_MAX * 8 + DB_GATE_STEPS + DB_PLAN_STEPS
+};
 
 /* Runs all steps. Returns the first failure; the server skips the steps after a failure. *commits
  * counts the confirmed COMMITs. The caller frees the steps' rows, also after a failure. */

@@ -285,6 +285,7 @@ void db_take_connection(struct db *db, struct db *from)
     moved.shared |= db->shared;
     moved.gate = db->gate;
     moved.wake = db->wake;
+    moved.plans = db->plans;
     memcpy(moved.schema, db->schema, sizeof(moved.schema));
     *db = moved;
     db->pq->PQsetNoticeReceiver(db->conn, receive_notice, db);

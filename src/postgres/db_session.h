@@ -49,6 +49,13 @@ struct wake_sender {
     int put_off; /* flags for wake_send */
 };
 
+/* The state of db_plans.h. It describes a schema too. */
+struct plans {
+    int64_t inbox_bytes; /* the smallest size for which a plan may be cached; 0: not measured yet */
+    bool need_check;
+    bool are_stale;
+};
+
 struct db {
     const struct pq *pq; /* NULL until the first connection */
     PGconn *conn;        /* NULL: no session */
@@ -60,6 +67,7 @@ struct db {
     bool resend;         /* repeat the transaction: standby or gate has just changed */
     struct gate gate;
     struct wake_sender wake;
+    struct plans plans;
     char *conninfo;
     const char *name;   /* application_name, unless the connection string has one */
     int64_t deadline;   /* clock.h, milliseconds */

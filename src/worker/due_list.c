@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/jsonbuild.h"
+#include "postgres/db_plans.h"
 #include "worker/due_list.sql.h"
 
 enum { KEYS_MIN = 400, KEYS_MAX = 16000 };
@@ -29,8 +30,10 @@ enum status due_list_read(struct due_list *due, struct db *db, const struct db_l
         {SQL(due_list, .max_attempts = INT(max_attempts), .limit = INT(wanted),
              .since = full ? INT_NULL : INT(due->since))}};
     struct db_rows *results[] = {NULL, NULL};
-    enum status status = db_batch(db, limits, statements, 2, results);
+    enum status status;
 
+    db_check_plans(db);
+    status = db_batch(db, limits, statements, 2, results);
     if (status != ST_OK)
         return status;
     if (full)

@@ -1,0 +1,15 @@
+/* db_plans.h: replaces a session's cached plans as the inbox grows.
+ * PostgreSQL keeps a plan until the table's next ANALYZE, and a plan that was made for a few rows
+ * may read them all. Most statements avoid that with db_limits.by_index. The one that applies
+ * stored receipts cannot, because users' handlers would inherit the setting. */
+#ifndef HOOKONCE_DB_PLANS_H
+#define HOOKONCE_DB_PLANS_H
+
+#include "postgres/db.h"
+
+/* Makes the next db_transaction or db_batch also measure the inbox. If that has doubled, the
+ * transaction after it discards the session's plans. Neither takes a further round trip. Call this
+ * before the transaction that finds or stores the receipts to be applied. */
+void db_check_plans(struct db *db);
+
+#endif
