@@ -118,11 +118,11 @@ class Boot(unittest.TestCase):
 
     def read_the_guides(self):
         with contextlib.closing(first_hour.Reader(self.host)) as reader:
-            reader.install("From source")
+            reader.section("install", "From source")
             self.assertEqual(self.host.run("sudo systemctl is-enabled postgresql lighttpd", code=1), "disabled\n" * 2)
             self.host.run("sudo systemctl is-active postgresql lighttpd 'postgresql@*'", code=3)
             self.host.run("cp /etc/lighttpd/lighttpd.conf .")
-            reader.install(*first_hour.ENDPOINT)
+            reader.rehearse()
             reader.production()
             reader.forwarding()
         self.host.run("sudo systemctl disable --now caddy; sudo cp lighttpd.conf /etc/lighttpd")  # frees port 80 for the next checks
@@ -179,7 +179,7 @@ class Boot(unittest.TestCase):
 
     def check_forward_after_reboot(self, reader):
         """The shop is no service, so its reader starts it again."""
-        reader.terminal.type("cd ~/shop\n" + "".join(guides.blocks("install", "Start an application")[0].splitlines(True)[-2:]))
+        reader.terminal.type("cd ~/shop\n" + "".join(guides.blocks("servers", "Rehearse with the example shop")[0].splitlines(True)[-2:]))
         self.host.run("sudo hookonce trigger --id evt_2 stripe checkout.session.completed")
         orders = "sqlite3 shop/shop.sqlite 'SELECT session_id FROM orders ORDER BY 1'"
         hook.wait_for(lambda: self.host.run(orders, code=None).split() == ["cs_evt_1", "cs_evt_2", "cs_evt_3"], 120, "the order")
@@ -211,7 +211,7 @@ class Boot(unittest.TestCase):
         self.assertEqual(theirs["blog.test", "/webhooks/mailgun", ()], (200, "blog webhooks/mailgun\n"))
         self.install_package(*glob.glob(hook.BUILD + "/deb/hookonce_*.deb"))
         with contextlib.closing(first_hour.Reader(self.host, "/usr")) as reader:
-            reader.install(*first_hour.ENDPOINT)
+            reader.rehearse()
             reader.repair()
         self.assertIn("--path /hookonce/shopify", self.host.run("sudo hookonce setup --yes --start --provider shopify", code=2))
         self.assertEqual(self.responses(THEIR_PATHS), theirs)

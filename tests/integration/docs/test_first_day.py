@@ -90,14 +90,14 @@ class FirstDay(unittest.TestCase):
     def start_shop(self):
         """Returns its secret. The terminal stays in the source's directory."""
         self.type("make install")
-        self.reader.section("install", "Start an application")
+        self.reader.section("servers", "Rehearse with the example shop")
         self.await_port(3000)
         return self.type("cat secret; cd ~/hookonce; make uninstall >/dev/null").strip()
 
     def restart_shop(self, secret):
         """The shop gets the secret as it got the first one."""
         self.type("cd ~/shop; kill $!; wait $! || true; echo %s >secret" % secret)
-        self.type("".join(guides.blocks("install", "Start an application")[0].splitlines(True)[-2:]))
+        self.type("".join(guides.blocks("servers", "Rehearse with the example shop")[0].splitlines(True)[-2:]))
         self.await_port(3000)
 
     def follow_the_readme(self):
@@ -126,7 +126,10 @@ class FirstDay(unittest.TestCase):
             if "hookonce setup" in step.code:
                 let_responders_reload()
         self.reader.section("forward-recipes", "Develop locally")
-        printed = self.type_quoted("forwarding", "When the route fails", r"sudo hookonce (causes|forward .*)")
+        self.type_quoted("troubleshooting", "The route responds with an error", r"sudo hookonce causes")
+        hold = quoted("operations", "Operations", r"hookonce forward (pause|resume) NAME")
+        printed = "".join(self.type("sudo " + command.replace("NAME", "billing")) for command in hold)
+        self.assertNotRegex(printed, "has no (endpoint|forward)")
         self.assertRegex(printed, "(?s)forward billing is paused.*forward billing is resumed")
         return secret
 
@@ -143,11 +146,11 @@ class FirstDay(unittest.TestCase):
         self.await_port(25)
 
     def connect_the_provider(self, secret):
-        self.edit_secret("production", "Register a new webhook", secret)
+        self.edit_secret("providers", "Register a new webhook", secret)
         self.restart_shop(secret)
         let_responders_reload()
         self.type_quoted("production", "Connect the provider", r"sudo hookonce .*")
-        self.type_quoted("production", "Switch from test mode to live mode", r"sudo hookonce .*")
+        self.type_quoted("providers", "Switch from test mode to live mode", r"sudo hookonce .*")
 
     def go_to_production(self, secret):
         self.host.serve_https()
@@ -201,7 +204,8 @@ class FirstDay(unittest.TestCase):
         self.assertIn("evt_sample", self.type("curl -sSf -u %s https://localhost/hookonce/dashboard/events" % self.reader.login))
 
     def test_install_and_uninstall(self):
-        self.reader.install("From source", *first_hour.ENDPOINT)
+        self.reader.section("install", "From source")
+        self.reader.rehearse()
         web_server, _, without_systemd, data = guides.blocks("install", "Uninstall")
         self.type("cd ~/hookonce\n" + web_server + without_systemd + data)
         self.assertEqual(self.host.run("find /etc /usr/local/bin /var/lib -maxdepth 3 -name hookonce -o -name '*hookonce.*'"), "")
@@ -210,9 +214,10 @@ class FirstDay(unittest.TestCase):
         """Its setup finds the database and the endpoint, and says so instead of what the guide shows."""
         self.follow_the_readme()
         self.restart_shop("whsec_" + secrets.token_hex(16))
-        self.assertIn("once = on for the endpoint billing", self.type(guides.blocks("install", "Run setup")[0]))
+        self.assertIn("hookonce.billing.old-1.secret", self.type(guides.blocks("install", "Set up an endpoint")[0]))
+        self.type('test "$(sudo cat /etc/hookonce.billing.secret)" = "$(cat secret)"')
         let_responders_reload()
-        self.reader.section("install", "Send an event")
+        self.reader.section("servers", "Send the shop an event")
 
     def test_the_backup_of_an_application_that_shares_the_database(self):
         """setup warns exactly as long as the dump fails, and both remedies of the guide work."""

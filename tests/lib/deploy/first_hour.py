@@ -11,7 +11,6 @@ import walkthrough
 # The README's endpoint, its reader's route, and the example shop's route.
 PATH, ROUTE, SHOP = "/hookonce/billing", "https://example.org/webhooks/stripe", "http://127.0.0.1:3000/stripe"
 HANDLER = "Install for handlers"
-ENDPOINT = "Start an application", "Run setup", "Send an event"
 SHARED_DATABASE = "Use hookonce_once in a shared database"
 LOGIN = r"login (\w+) with the password (\w+)"
 FORWARD_GUIDES = "forwarding", "forward-reference", "forward-recipes", "exactly-once", "marks"
@@ -83,9 +82,11 @@ class Reader:
         self.follow(show)
         return said
 
-    def install(self, *headings):
-        for heading in headings:
-            self.section("install", heading)
+    def rehearse(self):
+        """Sets up an endpoint for the example shop, and sends it an event."""
+        self.section("servers", "Rehearse with the example shop")
+        self.section("install", "Set up an endpoint")
+        self.section("servers", "Send the shop an event")
 
     def repair(self):
         """An operator's button works behind the web server. The dispatcher is stopped meanwhile, so that no automatic retry comes first."""
