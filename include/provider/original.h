@@ -4,7 +4,8 @@
  *   names          the names of the headers to forward, in order; absent in release 1.0.0
  *   headers        their values, unless the context has them or they are renewed
  *   query          the query string as it was sent; partial_query if parameters were removed
- *   credentials    the values of the headers that are kept only because "context" lists them
+ *   credentials    the values of the headers that are kept only because "context" lists them,
+ *                  and of the signatures among the scheme's other_headers
  *   masked         {"headers": {NAME: MASK_TEXT}, "query": {...}}: what to show in place of listed
  *                  credentials, also within the query string. credentials is never shown
  *   withheld       {"header:NAME" or "query:NAME" or "envelope": the reason why it is not stored}

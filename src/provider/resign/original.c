@@ -206,11 +206,20 @@ static enum verdict classify_content(const struct recorder *r, const char *folde
     return looks_secret(r, value, len) ? SENSITIVE : KEEP;
 }
 
-/* Notes that a stored header must be masked, if it is a listed credential. Returns whether it is.
- */
+/* Returns whether a header has a further signature, which is kept for the route's verifier. */
+static bool is_other_signature(const struct recorder *r, const char *folded)
+{
+    const char *last_word = strrchr(folded, '-');
+
+    return last_word != NULL && strcmp(last_word, "-signature") == 0 &&
+           header_name_find(r->signatures[0]->other_headers, "", folded) != NULL;
+}
+
+/* Notes that a stored header must be masked, if it is a listed credential or a further signature.
+ * Returns whether it is. */
 static bool mask_header(struct recorder *r, const char *folded, const char *value)
 {
-    if (!is_listed(r, HEADER, folded) ||
+    if ((!is_listed(r, HEADER, folded) && !is_other_signature(r, folded)) ||
         (sensitivity_of(folded) == SENSITIVE_NO && !looks_secret(r, value, strlen(value))))
         return false;
     side_add(&r->masked_headers, folded, MASK_TEXT);

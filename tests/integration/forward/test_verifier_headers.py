@@ -69,6 +69,18 @@ class VerifierHeaders(every_sender.Case, Forward):
     def test_context_off(self):
         self.check_every_preset("context = off\n")
 
+    def test_a_stored_signature_is_masked(self):
+        """With the payload, it would let a reader repeat the request."""
+        for sender in every_sender.preset_sender("mailchimp"), every_sender.preset_sender("revenuecat"), every_sender.gateway_sender("payu"):
+            header = READ[sender.name]
+            r = self.start("%scontext = off\nforward = %s/\n" % (sender.section, self.app.url))
+            self.send(r, sender, {header: "v1=hidden"})
+            [signature] = [forward.headers[header] for forward in self.dispatch()]
+            self.assertRegex(signature, ";signature=[0-9a-f]{32};" if sender.name == "payu" else "^v1=hidden$")  # PayU's sender has its own
+            [(event_id,)] = self.db.sql("SELECT event_id FROM webhook_inbox WHERE provider = '%s'" % sender.name)
+            for command in ("show", event_id), ("show", event_id, "--json"), ("export", "--payloads"):
+                self.assertNotIn(signature, self.hookonce(*command).stdout)
+
 
 class Notes(Forward):
     """What a preset's note advises for a header that hookonce cannot make from the endpoint's usual secret."""
@@ -92,8 +104,19 @@ class Notes(Forward):
             self.assertEqual(forward.body, body)
             self.assertIn(forward.headers[READ[name]], [signature(at) for at in range(now, int(time.time()) + 1)])
 
+    def test_second_key_of_docusign(self):
+        [line] = re.findall(r"header = X-[\w-]+", self.note("docusign"))
+        sender = every_sender.preset_sender("docusign")
+        r = self.start("%s%s\nforward = %s/\n" % (sender.section, line, self.app.url))
+        variables, body = sender.sign(json.dumps(sender.sample).encode(), "1")
+        signature = variables["HTTP_X_DOCUSIGN_SIGNATURE_1"]
+        headers = {"X-DocuSign-Signature-1": "b3RoZXI=", "X-DocuSign-Signature-2": signature, "X-Authorization-Digest": "HMACSHA256"}
+        self.assertAnswer(r.request(hook.variables(body, path="/webhooks/docusign", headers=headers), body), 200)
+        [forward] = self.dispatch()
+        self.assertEqual((forward.headers["X-DocuSign-Signature-2"], forward.headers["X-Authorization-Digest"]), (signature, "HMACSHA256"))
+
     def test_authorization_comes_from_the_forward(self):
-        for name in "adyen", "checkoutcom":
+        for name in "adyen", "checkoutcom", "docusign":
             self.assertIn("header = Authorization: ", self.note(name))
             sender = every_sender.preset_sender(name)
             r = self.start("%sforward = %s\n%s" % (sender.section, name, self.sink(name, "header = Authorization: Basic Yzpk")))
