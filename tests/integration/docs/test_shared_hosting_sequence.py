@@ -199,7 +199,7 @@ class SharedHosting(unittest.TestCase):
 
     def use_a_hosted_database(self, section):
         """The printed lines, with the console's URL for their placeholders, and with its other parameters."""
-        shutil.copy(self.ca.path, self.upload / section.follow("rehearse a retry").find("put `(.*?)` into `upload`"))
+        shutil.copy(self.ca.path, self.upload / section.find("put `(.*?)` into `upload`"))
         place, query = CONSOLE_URL.split("?")
         query = query.replace("sslmode=require", "sslmode=" + section.find("`sslmode` to `(.*?)`"))
         lines = section.blocks("ini")[0].replace("postgresql://USER:PASSWORD@SERVER/DATABASE?sslmode=verify-full", place + "?" + query)
