@@ -86,7 +86,12 @@ BEGIN
     END LOOP;
 END $$;
 
--- Only the programs of version 48 and earlier read this index.
-DROP INDEX IF EXISTS hookonce_outbox_unsent;
+-- Only the programs of version 48 and earlier read this index. On a large table, its lock could wait for a long vacuum, so
+-- there migrate drops it concurrently, afterwards.
+DO $$ BEGIN
+    IF pg_relation_size('outbox') < 8388608 THEN
+        DROP INDEX IF EXISTS hookonce_outbox_unsent;
+    END IF;
+END $$;
 
 INSERT INTO hookonce_versions (version, name) VALUES (50, 'exemptions');
