@@ -9,7 +9,10 @@ mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Ori
 if [ -n "${2:-}" ]; then
     work=$(mktemp -d)
     /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file "$mirror/dists/$2/InRelease" "$work/list" \
-        >/dev/null 2>&1 || mirror=http://archive.debian.org/debian
+        >/dev/null 2>&1 || {
+        echo "$2 is not available at $mirror, so it is taken from Debian's archive" >&2
+        mirror=http://archive.debian.org/debian
+    }
     rm -rf "$work"
 fi
 echo "$mirror"
