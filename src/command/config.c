@@ -90,8 +90,8 @@ struct service_view {
 };
 
 /* Root can read files that the services cannot, so it switches to their user for good, and reads
- * the configuration again. Any other owner than root may only be the file's author, and a file
- * in a closed directory may be a draft. */
+ * the configuration again. Any other owner than root may only be the file's author, and so may the
+ * group of a world-readable file. A file in a closed directory may be a draft. */
 static void read_as_service(const char *path, struct service_view *view)
 {
     const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
@@ -101,7 +101,7 @@ static void read_as_service(const char *path, struct service_view *view)
     if (geteuid() != 0 || stat(path, &st) != 0 || !S_ISREG(st.st_mode) ||
         !user_of_file(path, user) || !user_become(user))
         return;
-    view->is_certain = st.st_uid == 0 && access(path, F_OK) == 0;
+    view->is_certain = st.st_uid == 0 && (st.st_mode & S_IROTH) == 0 && access(path, F_OK) == 0;
     if (conf_load(path, &lookup, &view->conf, view->error) != ST_OK) {
         conf_free(view->conf);
         view->conf = NULL;

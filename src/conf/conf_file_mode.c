@@ -80,7 +80,10 @@ static void name_owners(const struct stat *st, char owner[USER_NAME_MAX], char g
  * does not show who they are. */
 static unsigned private_mode(const struct stat *conf)
 {
-    if (conf->st_uid == 0 && conf->st_gid != 0)
+    const bool group_may_only_edit =
+        (conf->st_mode & S_IROTH) != 0 && (conf->st_mode & S_IWGRP) != 0;
+
+    if (conf->st_uid == 0 && conf->st_gid != 0 && !group_may_only_edit)
         return 0640;
     if ((conf->st_mode & S_IROTH) != 0)
         return 0;

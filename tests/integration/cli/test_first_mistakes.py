@@ -108,6 +108,11 @@ class FileModes(Installation):
         self.run_as("www-data", "config")
         self.assertIn("warning: ", self.hookonce("config").stderr)
 
+    def test_a_group_may_only_be_the_authors(self):
+        give(self.conf, "root:daemon", 0o664)
+        self.run_as("www-data", "config")
+        self.assertNotIn("chown root:daemon", self.hookonce("config").stderr)
+
     def test_a_draft_in_a_closed_directory(self):
         self.dir.chmod(0o700)
         self.assertIn("warning: ", self.hookonce("config").stderr)
