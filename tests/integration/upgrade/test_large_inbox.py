@@ -4,6 +4,7 @@ import glob
 import subprocess
 
 import hook
+import servers
 
 SAMPLE = 5000 + 1000 + 300  # the newest receipts, the first ones, and some of the endpoint's
 RECEIPTS = """
@@ -24,10 +25,13 @@ CREATE EVENT TRIGGER at_start ON ddl_command_start WHEN TAG IN ('ALTER TABLE', '
 
 
 class LargeInbox(hook.Case):
-    def migrate_from(self, version):
+    def create(self, version):
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
         files = sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[:version]
         subprocess.run(["psql", "-Xq1", "-v", "ON_ERROR_STOP=1", self.db.url, *("--file=" + file for file in files)], check=True, capture_output=True)
+
+    def migrate_from(self, version):
+        self.create(version)
         self.db.sql(RECEIPTS)
         self.db.sql("ALTER DATABASE %s SET work_mem = '64kB'" % self.db.name)  # gives the plans of a million receipts
         self.assertIn("upgraded from version %d" % version, self.hookonce("migrate").stdout)
@@ -42,3 +46,13 @@ class LargeInbox(hook.Case):
     @hook.slow
     def test_before_that_index(self):
         self.migrate_from(24)
+
+    @hook.slow
+    def test_a_large_outbox_loses_its_unused_index_without_a_lock(self):
+        self.create(49)
+        self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, published_at)"
+                    " SELECT 'A', n, 'T', jsonb_build_object('text', repeat(md5(n::text), 30)), now() FROM generate_series(1, 10000) AS n")
+        with servers.Lock(self.db, "LOCK outbox IN SHARE UPDATE EXCLUSIVE MODE"):  # as a vacuum does
+            hook.psql(self.db.url, "SET lock_timeout = '1s';\n\\i %s/db/migrations/050_exemptions.sql" % hook.ROOT)
+        self.hookonce("migrate")
+        self.assertEqual(self.db.count("pg_indexes", "indexname = 'hookonce_outbox_unsent'"), 0)
