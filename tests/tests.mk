@@ -207,7 +207,7 @@ $(B)/delay: tests/bench/delay.c
 $(B)/empty.fcgi: tests/bench/empty.c
 	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS)
 
-$(B)/connect: tests/bench/connect.c $(SHIMS:%=$(B)/shims/%.o)
+$(B)/connect: tests/bench/connect.c $(SHIMS:%=$(B)/shims/%.o) $(B)/hookonce.a
 	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS) -lpq
 
 CHECKS = check-roles check-format check-headers check-layers check-man check-sql check-tidy check-paths check-scripts \
