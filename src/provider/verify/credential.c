@@ -222,7 +222,7 @@ static const struct {
     {ST_SIG_IN_FORM,
      ANY_PROOF,
      {NULL,
-      "choose JSON at the provider, or give its forms an endpoint of their own: see \"Receive forms\" in the guide custom-providers.md"}},
+      "choose JSON at the provider, or give its forms their own endpoint: see \"Receive forms\" in custom-providers.md"}},
     {ST_SIG_NOT_POST,
      ANY_PROOF,
      {NULL, "choose the method POST at the provider, and give it a URL that is not redirected"}},
