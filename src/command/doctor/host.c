@@ -76,10 +76,9 @@ static void check_web_server(struct doctor *d, const struct web_server *configur
     else if (service_is_disabled(server->unit))
         fail_disabled(d, "web server", server->unit);
     else if (configured == NULL)
-        doctor_report(
-            d, DOCTOR_NOTE, "web server",
-            "the configuration of %s does not mention hookonce: sudo hookonce setup --start",
-            server->unit);
+        doctor_report(d, DOCTOR_NOTE, "web server",
+                      "the configuration of %s does not mention hookonce. " WEB_ROUTING_STEPS,
+                      server->unit);
     else if (service_is_running(server->unit))
         doctor_report(d, DOCTOR_OK, "web server", "%s is running and enabled", server->unit);
     else
@@ -147,8 +146,9 @@ void doctor_clock(struct doctor *d)
     if (adjtimex(&state) == TIME_ERROR || (state.status & STA_UNSYNC) != 0)
         doctor_report(d, DOCTOR_NOTE, "clock",
                       "not synchronized, and clock drift causes rejected signatures: %s",
-                      service_has_systemd() ? "run timedatectl set-ntp true"
-                                            : "run an NTP client, such as chrony");
+                      service_has_systemd()
+                          ? "install systemd-timesyncd, or run sudo timedatectl set-ntp true"
+                          : "run an NTP client, such as chrony");
     else
         doctor_report(d, DOCTOR_OK, "clock", "synchronized with a time server");
 }
@@ -224,6 +224,11 @@ static void check_alert_state(struct doctor *d, const struct conf *conf)
 
     if (alert_state_load(conf, &state) != ST_OK || !alerts_writable(conf, state.error))
         doctor_report(d, DOCTOR_FAILED, "alerts", "%s", state.error);
+    else if (state.ran_at == 0 && service_has_systemd() &&
+             service_is_running("hookonce-alerts.timer"))
+        doctor_report(
+            d, DOCTOR_NOTE, "alerts",
+            "not run yet: hookonce-alerts.timer is active, so check again in two minutes");
     else if (state.ran_at == 0)
         doctor_report(
             d, DOCTOR_NOTE, "alerts",

@@ -77,10 +77,9 @@ static void check_route(struct doctor *d, const struct conf *conf, const struct 
     else
         doctor_report(
             d, exact && !survey.restricted ? DOCTOR_FAILED : DOCTOR_NOTE, "route",
-            "the web server does not pass %s on to hookonce at %s: %s%ssee \"Which URLs hookonce takes\" in %s",
-            path, survey.others, survey.down ? "check that the responder runs, " : "",
-            ADVICE("run sudo hookonce setup --start, or ", ""),
-            installed_guide("deploy/servers.md", guide));
+            "the web server does not pass %s on to hookonce at %s. %s%sSee \"Which URLs hookonce takes\" in %s",
+            path, survey.others, survey.down ? "Check that the responder runs. " : "",
+            ADVICE(WEB_ROUTING_STEPS ". ", ""), installed_guide("deploy/servers.md", guide));
 }
 
 void doctor_find_hosts(struct doctor *d, const char *path)

@@ -27,9 +27,6 @@
     "a firewall rejects text that ordinary orders contain, so such events are lost: " EXEMPT       \
     ", or from its other firewall, because forwards carry the same text"
 #define NOT_ROUTED "the web server does not route this path to hookonce"
-#define ON_A_SERVER                                                                                \
-    "With nginx, " WEB_NGINX_STEP                                                                  \
-    ", and reload nginx. With Apache or lighttpd, run sudo hookonce setup --start"
 #define USE_CGI_BIN                                                                                \
     "On shared hosting, the URL must include cgi-bin/hookonce.fcgi, and the site's rewrite rules " \
     "must not apply there"
@@ -71,10 +68,10 @@ static const char *explain(const struct web_response *response, enum peculiarity
     if (peculiarity == PECULIAR_TEXT && response->code != 429 && response->code < 502)
         return FIREWALL;
     if (response->code == 404)
-        return ADVICE(NOT_ROUTED ". " ON_A_SERVER ". " USE_CGI_BIN,
+        return ADVICE(NOT_ROUTED ". " WEB_ROUTING_STEPS ". " USE_CGI_BIN,
                       NOT_ROUTED ": see the guide Installation. " USE_CGI_BIN);
     if (response->code == 405) /* a static page has got the POST */
-        return ADVICE(NOT_ROUTED ". " ON_A_SERVER ". On shared hosting, " NO_CGI, NO_CGI);
+        return ADVICE(NOT_ROUTED ". " WEB_ROUTING_STEPS ". On shared hosting, " NO_CGI, NO_CGI);
     for (size_t i = 0; i < ARRAY_LEN(meanings); i++)
         if (meanings[i].code == response->code)
             return meanings[i].says;
@@ -89,6 +86,14 @@ const char *server_error_explain(const struct web_response *response, enum pecul
 const char *server_error_of_check(const struct web_response *response)
 {
     return explain(response, PECULIAR_NOTHING);
+}
+
+const char *server_error_routing_advice(const struct web_response *response)
+{
+    /* These are a site's redirect, and its protection against unknown hosts or CSRF. */
+    const bool fits = response->code / 100 == 3 || response->code == 400 || response->code == 403;
+
+    return fits ? "this also happens if " NOT_ROUTED ". " WEB_ROUTING_STEPS : NULL;
 }
 
 bool server_error_program(const struct web_response *response)

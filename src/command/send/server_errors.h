@@ -18,6 +18,10 @@ const char *server_error_explain(const struct web_response *response, enum pecul
 /* Likewise for the request of rule_check_post, which hookonce never accepts. */
 const char *server_error_of_check(const struct web_response *response);
 
+/* Returns a second explanation, for a response that a site may give to a path that it does not
+ * know; otherwise NULL. */
+const char *server_error_routing_advice(const struct web_response *response);
+
 /* Returns whether the web server sent the file hookonce.fcgi instead of running it. */
 bool server_error_program(const struct web_response *response);
 

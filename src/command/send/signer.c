@@ -458,6 +458,8 @@ static void explain_test(struct web_response *response, bool to_route)
         other = "the response does not name the error: see the log of the server or application";
     if (other != NULL)
         cmd_warn("%s", other);
+    if (other != NULL && (other = server_error_routing_advice(response)) != NULL)
+        cmd_warn("%s", other);
 }
 
 void signer_warn_malformed(const char *path, const char *text, size_t len, bool must_be_json)

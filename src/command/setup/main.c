@@ -423,11 +423,12 @@ static const char *secret_name(const struct preset *preset)
 static enum status prompt_for_secret(const struct command *c, struct setup *s)
 {
     const char *name = secret_name(s->provider);
+    const bool has_route = s->rule != NULL || s->forward != NULL;
     char prompt[PROMPT_MAX];
 
     snprintf(prompt, sizeof(prompt), "%c%s that %s has for %s%s", toupper((unsigned char)name[0]),
-             name + 1, s->provider->title, s->rule != NULL ? "your route" : "https://YOUR-HOST",
-             s->rule != NULL ? "" : s->path);
+             name + 1, s->provider->title, has_route ? "your route" : "https://YOUR.SITE",
+             has_route ? "" : s->path);
     if (c->yes ||
         !prompt_secret(s->provider->prompt != NULL ? s->provider->prompt : prompt, &s->secret))
         return cmd_fail(ST_USAGE, "setup needs the %s: --secret file:PATH or env:NAME", name);

@@ -225,10 +225,12 @@ void setup_print_next_steps(const struct setup *s, const struct conf *conf)
     const bool can_start = setup_start_obstacle(s) == NULL;
     const bool keeps_url =
         s->rule != NULL || (s->existing != NULL && s->existing->rule != RULE_NONE);
+    const bool only_adds_once = s->existing != NULL && s->once && s->forward == NULL;
+    const bool needs_provider = s->provider != NULL && !only_adds_once;
     char packages[SETUP_PACKAGES_MAX];
     int number = 1;
 
-    if (s->start && s->provider == NULL && s->login == NULL && s->forward == NULL && !keeps_url)
+    if (s->start && !needs_provider && s->login == NULL && s->forward == NULL && !keeps_url)
         return;
     printf("\nNext steps:\n");
     if (setup_lacks_packages(s, packages))
@@ -246,7 +248,7 @@ void setup_print_next_steps(const struct setup *s, const struct conf *conf)
         print_dispatcher_steps(s, conf);
     if (keeps_url) {
         number = print_kept_url_steps(s, number);
-    } else if (s->provider != NULL) {
+    } else if (needs_provider) {
         number = print_endpoint_steps(s, number);
     } else if (s->forward != NULL) {
         printf("%d. Check that the provider calls only the endpoint's URL.\n", number++);

@@ -10,6 +10,10 @@
 #define WEB_USERS            "/etc/hookonce.users" /* the dashboard's logins */
 #define WEB_PATTERN          "@PATTERN@" /* in an edit: the quoted regular expression of the URLs */
 #define WEB_NGINX_STEP       "add \"include snippets/hookonce*.conf;\" to your server { }"
+/* How to make a web server pass an endpoint's path on to hookonce. */
+#define WEB_ROUTING_STEPS                                                                          \
+    "With nginx, " WEB_NGINX_STEP                                                                  \
+    ", normally the one for port 443, and reload nginx. With Apache or lighttpd, run sudo hookonce setup --start"
 
 struct web_edit {
     const char *from, *to;

@@ -53,7 +53,10 @@ bool setup_routes(const struct setup *s, const char *path)
 
 const char *setup_dashboard_path(const struct setup *s)
 {
-    return snippet_lacks(&s->dashboard, pages[0]) ? DASHBOARD_PREFIX "/" : pages[0];
+    const bool is_current =
+        s->dashboard.state == SNIPPET_NEW || s->dashboard.state == SNIPPET_EXACT;
+
+    return is_current ? DASHBOARD_PREFIX "/" : pages[0];
 }
 
 static bool is_dashboard(const struct setup *s, const char *path)

@@ -165,6 +165,11 @@ class Messages(hook.Case):
                 run = self.hookonce(*args, code=1)
                 self.assertIn('With nginx, add "include snippets/hookonce*.conf;"', run.stdout + run.stderr)
 
+    def test_nginx_without_the_include_before_a_strict_site(self):
+        for response in (301, {"Location": "https://example.org/"}, b""), 400, 403:
+            self.write_conf("base_url = " + self.site(response), hook.ENDPOINT)
+            self.assertIn('With nginx, add "include', self.hookonce("trigger", "stripe", "invoice.paid", code=1).stderr)
+
     def test_no_sendmail(self):
         self.write_conf(hook.ENDPOINT, "[alerts]", "email = ops@example.com", "sendmail = %s/sendmail -t" % hook.NOWHERE)
         run = self.hookonce("alerts", "test", code=1)

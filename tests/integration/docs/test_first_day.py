@@ -202,6 +202,11 @@ class FirstDay(unittest.TestCase):
         for step in walkthrough.steps("production"):
             self.reader.follow(step)
         self.assertIn("evt_sample", self.type("curl -sSf -u %s https://localhost/hookonce/dashboard/events" % self.reader.login))
+        self.assertNotIn("At Stripe", self.type("sudo hookonce setup --yes --start --endpoint billing --once"))
+        site.write_text(NGINX_SITE % "")
+        self.host.run("service nginx restart")
+        for command in "trigger stripe customer.created", "doctor":
+            self.assertIn('add "include snippets/hookonce*.conf;"', self.type("sudo hookonce %s 2>&1 || true" % command))
 
     def test_install_and_uninstall(self):
         self.reader.section("install", "From source")
