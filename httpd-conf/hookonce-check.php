@@ -72,7 +72,7 @@ function checkLocalDatabase(): array
     $programs = '/usr/bin/postgres /usr/pgsql-*/bin/postgres /usr/lib/postgresql/*/bin/postgres';
     preg_match_all('/\) (\d+)/', run("for p in $programs; do \$p --version; done"), $found);
     $seen = $found[1] ? 'version ' . max($found[1]) . ' is installed' : 'none was found on this server';
-    return [null, "$seen; 13 is needed. To test a database, here or elsewhere, enter it in this file"];
+    return [null, "$seen; 13 or later is needed. To test a database, here or elsewhere, enter it in this file"];
 }
 
 function checkDatabase(string $url): array

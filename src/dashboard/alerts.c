@@ -152,9 +152,11 @@ enum status alerts_page(struct page *p)
         return ST_OK;
     ui_card(&p->html, page_has_alerts(p) ? "Only cron's mail reports problems"
                                          : "Nobody is notified of problems");
-    buf_text(&p->html,
-             "<p>Add these lines to the end of the configuration, and schedule the alerts as the "
-             "monitoring guide describes.</p>\n<pre>[alerts]\nemail = you@example.com</pre>\n");
+    buf_format(&p->html,
+               "<p>Add these lines to the end of the configuration%s.</p>\n"
+               "<pre>[alerts]\nemail = you@example.com</pre>\n",
+               page_has_alerts(p) ? ""
+                                  : ", and schedule the alerts as the monitoring guide describes");
     ui_card_end(&p->html);
     return ST_OK;
 }

@@ -418,8 +418,13 @@ create_state() {
 # one, and new tables there would accept old events again.
 create_tables() {
     [ ! -e $state/installed ] || return 0
-    bin/hookonce list >/dev/null 2>&1 || bin/hookonce migrate >>$log 2>&1 || return 0
-    : >$state/installed
+    if bin/hookonce list >/dev/null 2>&1 || bin/hookonce migrate >>$log 2>&1; then
+        : >$state/installed
+    elif bin/hookonce status --json 2>/dev/null | grep -q '^{"error":"schema_missing"' && is_due tables 86400; then
+        # The alerts say that the tables are missing, but not why.
+        say "the tables could not be created: see the end of $log. If the database's user may not create them in the" \
+            "schema public, remove the # before \"schema = hooks\" in .hookonce.conf"
+    fi
 }
 
 # After an update. A database that has become empty has no version, and is left alone.

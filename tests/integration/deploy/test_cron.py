@@ -476,6 +476,18 @@ class Account(Uploaded):
         self.assertRegex(self.cron(now=900), "(?s)CRITICAL.*nothing is sent until .* the tables belong to the role postgres")
         self.assertEqual((self.cron(now=960), self.db.one("SELECT max(version) FROM hookonce_versions")), ("", "45"))
 
+    def test_a_user_who_does_not_own_the_database(self):
+        """Since PostgreSQL 15, all privileges on a database do not include its schema public."""
+        role = self.db.name + "_site"
+        self.db.sql("REVOKE CREATE ON SCHEMA public FROM PUBLIC; CREATE ROLE {0} LOGIN; GRANT ALL ON DATABASE {1} TO {0}".format(role, self.db.name))
+        self.addCleanup(self.db.sql, "DROP OWNED BY {0} CASCADE; DROP ROLE {0}".format(role))
+        self.conf.write_text(self.conf.read_text().replace("user=postgres", "user=" + role))
+        self.assertIn('remove the # before "schema = hooks"', self.cron())
+        self.assertEqual(self.cron(now=60), "")
+        self.conf.write_text(self.conf.read_text().replace("# schema = hooks", "schema = hooks"))
+        self.cron(now=120)
+        self.assertEqual(self.db.count("pg_tables", "(schemaname, tablename) = ('hooks', 'webhook_inbox')"), 1)
+
     def test_a_restore_in_progress_is_not_migrated(self):
         self.downgrade()
         self.db.sql("DELETE FROM hookonce_versions")

@@ -54,7 +54,7 @@ ScriptAlias /cgi-bin/ {home}/public_html/cgi-bin/
 """
 FPM = """[global]\nerror_log = /var/log/fpm\n[www]\nuser = me\nlisten = /run/fpm.sock\nlisten.mode = 0666\npm = static\npm.max_children = 1
 php_admin_flag[opcache.enable] = off\n"""
-PROJECT = ("CREATE ROLE shop_owner LOGIN PASSWORD 'npg_Xy12'", "CREATE DATABASE shopdb OWNER shop_owner",
+PROJECT = ("CREATE ROLE shop_owner LOGIN PASSWORD 'npg_Xy12'", "CREATE DATABASE shopdb", "GRANT ALL ON DATABASE shopdb TO shop_owner",
            'ALTER ROLE shop_owner SET search_path = "\\$user", public, extensions')
 
 
