@@ -32,6 +32,7 @@ class Install(hook.Case):
         """Installation from source and manual setup for www-data, then a delivery. The paths differ, and the commands that
         change the system are left to deploy/test_boot_sysvinit.py."""
         with tempfile.TemporaryDirectory() as root:
+            os.chmod(root, 0o755)  # config reads the files as www-data
             os.mkdir(root + "/etc")
             for name, text in (("sudo", SUDO), ("sudoedit", "#!/bin/sh\necho %s >$1\n" % hook.SECRET)):
                 with open(os.path.join(root, name), "w") as f:
