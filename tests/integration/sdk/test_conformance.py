@@ -336,7 +336,7 @@ class ApplyTheEvent(Steps, Adapter):
         self.assertConfirmed(self.post())
         self.store.sql("INSERT INTO webhook_marks (id, created_at) VALUES ('%s', '2020-01-01 00:00:00')" % OTHER_KEY)
         name = {"mysql": "MySQL, MariaDB", "pgsql": "PostgreSQL", "sqlite": "SQLite"}[self.store.driver]
-        self.store.sql(guides.read("marks").split("| %s | `" % name)[1].split("`")[0])
+        self.store.sql(guides.read("marks").split("## How long to keep marks")[1].split("| %s | `" % name)[1].split("`")[0])
         self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [(KEY,)])
 
 
