@@ -14,6 +14,7 @@
 #include <fastcgi.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/select.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -68,22 +69,25 @@ static bool is_whole(int fd)
 /* Uses select, because the timeout of poll is in whole milliseconds. */
 static bool becomes_readable(int fd, int64_t until_us)
 {
-    struct timeval wait = {0, until_us - clock_us()};
+    const int64_t left_us = until_us - clock_us();
+    struct timeval wait = {0, left_us > 0 ? left_us : 0};
     fd_set set;
 
-    if (wait.tv_usec <= 0 || fd >= FD_SETSIZE)
+    if (fd >= FD_SETSIZE)
         return false;
     FD_ZERO(&set);
     FD_SET(fd, &set);
     return select(fd + 1, &set, NULL, NULL, &wait) > 0;
 }
 
-/* Accepts the next connection; NULL: none came in time. *whole: see is_whole. */
+/* Accepts the next connection; NULL: none came in time. *whole: see is_whole.
+ * This must not block, because the batch would then wait for another request. systemd makes the
+ * shared socket blocking whenever it starts a responder, so the mode is set again each time. */
 static struct exchange *accept_next(int64_t until_us, bool *whole)
 {
-    int fd = accept(0, NULL, NULL);
+    int fd = -1, on = 1;
 
-    if (fd < 0 && becomes_readable(0, until_us))
+    if (becomes_readable(0, until_us) && ioctl(0, FIONBIO, &on) == 0)
         fd = accept(0, NULL, NULL);
     if (fd < 0)
         return NULL;

@@ -33,6 +33,14 @@ def wait_until_read(s):
 
 
 class Requests(hook.Case):
+    def test_the_socket_becomes_blocking(self):
+        """systemd makes it so when it starts another responder. No request may then wait for the next one."""
+        r = self.responder()
+        self.assertAnswer(r.deliver(EVENT), 200, "processed")
+        for count in 1, 3:
+            r.listener.setblocking(True)
+            self.assertEqual([answer.word for answer in r.answers([(hook.signed(EVENT), EVENT)] * count)], ["duplicate"] * count)
+
     def test_many_answers(self):
         """Each kind of answer from one process, one after the other."""
         r = self.responder()
