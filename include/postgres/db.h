@@ -24,7 +24,7 @@
 /* The oldest schema version that these programs work on. */
 #define DB_SCHEMA_OLDEST 50
 /* The same for a responder's session (db_set_receiver): at most that of the previous release. */
-#define DB_SCHEMA_OLDEST_RECEIVING 45
+#define DB_SCHEMA_OLDEST_RECEIVING 46
 
 struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */

@@ -4,10 +4,8 @@
 -- import: postgres/locks.sql
 
 -- part: receipt_is_purged
--- Whether purge or erase has removed the payload of the receipt w. The second line is for schema 45
--- only, in which a payload that was purged before version 13 has no digest.
-(w.purged_digest IS NOT NULL
- OR w.payload = '{}' AND w.processed_at < (SELECT applied_at FROM hookonce_versions WHERE version = 13))
+-- Whether purge or erase has removed the payload of the receipt w.
+(w.purged_digest IS NOT NULL)
 
 -- Arrays with an element for each event. $raw_body has its exact bytes if they differ from the
 -- payload, and $kept_body those that a variant stores.

@@ -4,6 +4,7 @@ import glob
 import json
 import os
 import pathlib
+import re
 import subprocess
 
 import hook
@@ -74,10 +75,19 @@ class Outdated(releases.Old):
         self.run_new(*purge)
 
 
+class OldestForReceiving(hook.Case):
+    def test_a_payment_is_processed(self):
+        """A statement that uses a later column would pass the gate, and then fail."""
+        header = pathlib.Path(hook.ROOT, "include/postgres/db.h").read_text()
+        self.db = releases.database(self, int(re.search(r"DB_SCHEMA_OLDEST_RECEIVING (\d+)", header)[1]))
+        for word in "processed", "duplicate":
+            self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, word)
+
+
 @hook.slow
-class Schema45(Outdated):
+class Schema46(Outdated):
     """Only receiving works."""
-    version = 45
+    version = 46
 
     def test_commands(self):
         before = self.db.sql(CONTENTS)
@@ -116,13 +126,13 @@ class Schema45(Outdated):
 
 
 @hook.slow
-class Schema48(Schema45):
+class Schema48(Schema46):
     version = 48
 
 
-class Schema44(Outdated):
+class Schema45(Outdated):
     """The last schema that is too old for a responder. It would accept most statements."""
-    version = 44
+    version = 45
 
     @hook.slow
     def test_spool_migrate_replay(self):
@@ -152,22 +162,22 @@ class Schema44(Outdated):
 
 
 @hook.slow
-class Schema40(Schema44):
+class Schema40(Schema45):
     version = 40
 
 
 @hook.slow
-class Schema24(Schema44):
+class Schema24(Schema45):
     left, version = "v12", 24
 
 
 @hook.slow
-class Schema12(Schema44):
+class Schema12(Schema45):
     left, version = "v12", 12
 
 
 @hook.slow
-class Schema6(Schema44):
+class Schema6(Schema45):
     """Its versions are in schema_migrations."""
     left, version = "v6", 6
 
@@ -185,10 +195,10 @@ class Versions(hook.Case):
         between = pooler.Pooler(hook.SERVER + "/sock")
         self.addCleanup(between.close)
         responders = [self.responder(DATABASE_URL=between.url(self.db.name)) for _ in range(2)]
-        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 45")
+        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 46")
         bodies = [hook.paid("evt_%d" % n, "in_%d" % n) for n in range(6)]
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 503, "schema_too_old")
-        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (45, 'restored')")
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (46, 'restored')")
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 200, "processed")

@@ -1,5 +1,5 @@
-"""Releases 1.4.0 to 1.6.0, whose schema versions are 45, 47 and 48. Their responders and the current ones run on each other's schemas.
-The receipts that 1.4.0 parks or purges have that state for the current programs."""
+"""Releases 1.4.0 to 1.6.0, whose schema versions are 45, 47 and 48. Their responders run on the current schema, and the current
+ones on 47 and 48. The receipts that 1.4.0 parks or purges have that state for the current programs."""
 import collections
 import json
 import os
@@ -34,14 +34,6 @@ class Release(releases.SideBySide):
         self.assertIn("at version %s," % self.release[1:], self.call("migrate").stdout)
         self.url = self.grant_as_release()
         self.configure(self.url)
-
-    def test_keys_of_the_new_responder(self):
-        """On both schemas, the release knows again what the current responder took."""
-        old, new = self.responder_of(self.programs), self.responder_of(NEW)
-        for name in "before", "after":
-            for endpoint, request in self.one_of_each_provider(name).items():
-                self.assertEqual((endpoint, new.request(*request).status, old.request(*request).word), (endpoint, 200, "duplicate"))
-            self.migrate()
 
     def test_rows(self):
         """The current programs say of every kind of row what the release said."""
@@ -123,14 +115,22 @@ class Release(releases.SideBySide):
     def test_migrate_and_then_restart_under_load(self):
         self.upgrade_under_load(self.migrate, self.restart)
 
-    def test_restart_and_then_migrate_under_load(self):
-        self.upgrade_under_load(self.restart, self.migrate)
-
 
 @hook.slow
 class Release47(Release):
     release = "v47"
     unordered_keys = "concurrency = 1\n"
+
+    def test_keys_of_the_new_responder(self):
+        """On both schemas, the release knows again what the current responder took."""
+        old, new = self.responder_of(self.programs), self.responder_of(NEW)
+        for name in "before", "after":
+            for endpoint, request in self.one_of_each_provider(name).items():
+                self.assertEqual((endpoint, new.request(*request).status, old.request(*request).word), (endpoint, 200, "duplicate"))
+            self.migrate()
+
+    def test_restart_and_then_migrate_under_load(self):
+        self.upgrade_under_load(self.restart, self.migrate)
 
 
 @hook.slow
