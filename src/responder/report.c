@@ -315,6 +315,8 @@ static bool is_junk(const struct request *r)
         return false;
     if (r->verified != NULL || kind == REJECTION_AUTHENTIC || kind == REJECTION_TEST)
         return false;
+    if (status == ST_SIG_IN_FORM) /* it has the provider's own signature field */
+        return false;
     return junk_is_certain(r->endpoint->policy.scheme, r->http, is_whole ? &r->body : NULL);
 }
 

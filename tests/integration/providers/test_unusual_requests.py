@@ -113,7 +113,7 @@ class Methods(Case):
 @health_case.repeats_if_stalled
 class OutdatedUrl(Case):
     def test_every_scheme_that_signs_it(self):
-        body = b'{"id": "1"}'
+        body = b'{"id": "1", "event_id": "1", "eventId": 1, "action": {"id": "1"}}'  # an event of each provider
         rows = [(name, "s3cret", senders.URL + name, getattr(senders, name)("s3cret", body, 0, "1")) for name in ("square", "twilio")]
         for name in "hubspot", "trello", "twilio-events":
             given = presets.ROWS[name][0]("s3cret", name, body, "1")
@@ -158,7 +158,7 @@ class Forms(Case):
             self.use("provider = %s\nsecret = 5ec2e7\n" % provider)
             for n in range(12):
                 self.assertEqual(self.post(fields, n % 2).word, "unexpected_form")
-            self.assertReported("unexpected_form", "an endpoint of their own", "choose JSON at the provider")
+            self.assertReported("unexpected_form", "their own endpoint", "choose JSON at the provider")
         self.use("provider = mailgun\nsecret = s3cret\n")
         self.assertAnswer(self.post({"user": "admin"}), 400, "signature_missing")
 
