@@ -8,7 +8,7 @@ mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Ori
 [ "$label" != Debian ] || mirror=${MIRROR:-$mirror}
 if [ -n "${2:-}" ]; then
     work=$(mktemp -d)
-    /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file "$mirror/dists/$2/InRelease" "$work/list" \
+    /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file "$mirror/dists/$2/Release" "$work/list" \
         >/dev/null 2>&1 || {
         echo "$2 is not available at $mirror, so it is taken from Debian's archive" >&2
         mirror=http://archive.debian.org/debian
