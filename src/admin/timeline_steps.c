@@ -38,12 +38,12 @@ enum {
 static const struct wording {
     const char *type;
     int forms;          /* the forms that show this type */
+    bool untimed;       /* its time is only for sorting, so people do not see it */
     const char *text;   /* the template for people */
     const char *json;   /* the template for scripts; NULL: the same */
     const char *kind;   /* as in struct timeline_step; NULL: the fact "state" */
     const char *quoted; /* the name of a fact that is shown below the text */
     const char *detail; /* the template of the line below that */
-    bool untimed;       /* its time is only for sorting, so people do not see it */
 } wordings[] = {
     /* The receipt */
     {"requests_failed", ALL, .kind = "attempt",

@@ -97,7 +97,7 @@ static bool has_current_text(const struct conf *conf, const struct attempt *a)
  * match that was inferred from excerpts, if a wrong text has a matching excerpt too. */
 static bool text_may_be_wrong(const struct sdk_notes *notes, const struct attempt *a)
 {
-    if (!a->result.wrong_text)
+    if (!a->result.wrong_text || a->sink->success_text == NULL)
         return false;
     if (a->sink->success_text[0] == '\0')
         return true;
