@@ -494,11 +494,17 @@ def port_is_free(port):
         return True
 
 
-def free_port():
-    """Not one of those that connections get: a server that starts again could find it taken.
-    Parallel test processes choose from disjoint sets."""
+@functools.lru_cache(None)
+def own_ports():
+    """Parallel test processes have disjoint sets. Each port comes once in a round, because its server may start much later."""
     worker, workers = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]), int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", 1))
-    return next(port for port in iter(lambda: random.randrange(10000 + worker, 32000, workers), None) if port_is_free(port))
+    ports = range(10000 + worker, 32000, workers)
+    return itertools.cycle(random.sample(ports, len(ports)))
+
+
+def free_port():
+    """Not one of those that connections get: a server that starts again could find it taken."""
+    return next(filter(port_is_free, own_ports()))
 
 
 def avoid_full_hour(seconds=15):

@@ -87,7 +87,7 @@ class Tail(hook.Case):
         self.assertEqual(self.line().split()[2:], ["processed", "billing", "invoice.paid", "evt_new"])
         self.assertAnswer(self.cgi(hook.paid("evt_new")), 200)
         self.assertEqual(self.line().split()[2:], ["duplicate", "billing", "invoice.paid", "evt_new"])
-        self.assertAnswer(hook.cgi(hook.environment(self.db), hook.signed(b"{}", "whsec_wrong"), b"{}"), 400)
+        self.assertAnswer(hook.cgi(hook.environment(self.db), hook.signed(hook.paid("evt_2"), "whsec_wrong"), hook.paid("evt_2")), 400)
         self.assertEqual(self.line().split()[2:], ["rejected", "billing", "400", "signature_mismatch"])
         self.assertEqual(self.db.count("webhook_answers", "reason = 'duplicate'"), 1, "counted now, and not printed again")
         self.db.sql(count % ("billing", 200, "duplicate", 3))

@@ -456,7 +456,8 @@ class BrokenHookonce(kept_url.Htaccess, hook.Case):
         self.assertRegex(self.web.run("hookonce doctor '%s'" % (kept_url.SITE + kept_url.ROUTE), None), "ok +rule +active")
 
     def test_another_secret_and_an_unknown_notification(self):
-        self.assertPaid("saved_card", "signature_missing.*directly", lambda word: self.web.request(kept_url.ROUTE, "-d", "action=" + word))
+        self.assertPaid("saved_card", " refused=0;", lambda word: self.web.request(kept_url.ROUTE, "-d", "action=" + word))
+        self.assertPaid("evt_0", "signature_missing.*directly", lambda word: self.web.request(kept_url.ROUTE, "--json", hook.paid(word).decode()))
         self.assertPaid("evt_1", "2 refused.*directly", lambda word: self.notify(word, secret="whsec_new"))
 
     def test_database_down_or_frozen(self):

@@ -26,6 +26,7 @@ class Case(health_case.Case):
 class Hints(Case):
     def test_every_view(self):
         api = "api = %s\n" % self.server.url
+        body = b'{"id": "1", "type": "t", "event": "t", "status": "t", "webhook_type": "t"}'  # an event of each provider
         for text, advice, wrong in (
                 (section("sns", sns.TOPIC, api), "turn off raw message delivery", "secret"),
                 (section("paypal", "HOOK", api), "not for IPN", "secret"),
@@ -40,7 +41,7 @@ class Hints(Case):
             self.db.empty("hookonce_rejections", "webhook_answers")
             r = self.responder()
             for _ in range(40):
-                self.assertEqual(r.request(hook.variables(b"{}", path="/e"), b"{}").word, "signature_missing")
+                self.assertEqual(r.request(hook.variables(body, path="/e"), body).word, "signature_missing")
             health_case.flush(r)
             hint, = {sample["hint"] for sample in json.loads(self.ok("rejected", "--json"))}
             finding, = [json.dumps(f) for f in self.findings() if f["code"] == "deliveries_rejected"]

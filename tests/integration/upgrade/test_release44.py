@@ -341,7 +341,9 @@ class Queue(Forward):
         age(self.db, 50 * DAY)
         state = ("SELECT * FROM hookonce_queue ORDER BY 1", "SELECT * FROM outbox WHERE source_event_id IS DISTINCT FROM 'f1' ORDER BY id",
                  "SELECT event_id, payload, raw_body, request FROM webhook_inbox WHERE event_id <> 'f1' ORDER BY 1",
-                 "SELECT oid, relfilenode::text FROM pg_class UNION ALL SELECT oid, md5(prosrc) FROM pg_proc"
+                 # Its migrate builds this index again, which version 50 drops as unused.
+                 "SELECT oid, relfilenode::text FROM pg_class WHERE relname <> 'hookonce_outbox_unsent'"
+                 " UNION ALL SELECT oid, md5(prosrc) FROM pg_proc"
                  " UNION ALL SELECT oid, tgname FROM pg_trigger ORDER BY 1")
         before, requests = {query: self.db.sql(query) for query in state}, len(self.app.requests)
         for line in ("dispatch --drain", "worker --drain",

@@ -51,6 +51,7 @@ def check(case, program):
     with tempfile.TemporaryDirectory() as spool, tempfile.NamedTemporaryFile("w") as conf:
         conf.write("database = host=%s dbname=none\nspool = %s\n%s" % (hook.NOWHERE, spool, CONF))
         conf.flush()
-        env = {"HOOKONCE_CONF": conf.name, "PATH": os.environ["PATH"], "TZ": "UTC", "TMPDIR": spool}
+        env = {"HOOKONCE_CONF": conf.name, "PATH": os.environ["PATH"], "TZ": "UTC", "TMPDIR": spool,
+               "ASAN_OPTIONS": "verify_asan_link_order=0"}  # faketime preloads its library
         words = {name: hook.cgi(env, *request, argv=(SIGNED_AT, program), program="faketime").word for name, (request, _) in VECTORS.items()}
     case.assertEqual(words, {name: word for name, (_, word) in VECTORS.items()})
