@@ -6,10 +6,14 @@ label=${1:-Debian}
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' "Label: $label" |
     head -n 1 | sed 's,/$,,')
 [ "$label" != Debian ] || mirror=${MIRROR:-$mirror}
+
+has() {
+    /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file "$mirror/dists/$1" "$work/list" >/dev/null 2>&1
+}
+
 if [ -n "${2:-}" ]; then
     work=$(mktemp -d)
-    /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file "$mirror/dists/$2/Release" "$work/list" \
-        >/dev/null 2>&1 || {
+    has "$2/InRelease" || has "$2/Release" || {
         echo "$2 is not available at $mirror, so it is taken from Debian's archive" >&2
         mirror=http://archive.debian.org/debian
     }

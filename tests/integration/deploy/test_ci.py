@@ -32,6 +32,8 @@ class Mirror(unittest.TestCase):
             pathlib.Path(directory, "dists/bullseye").mkdir(parents=True)
             pathlib.Path(directory, "dists/bullseye/InRelease").write_text("Codename: bullseye\n")
             self.assertEqual(source(), "copy:" + directory)
+            pathlib.Path(directory, "dists/bullseye/InRelease").rename(directory + "/dists/bullseye/Release")
+            self.assertEqual(source(), "copy:" + directory)
 
 
 class Workflows(unittest.TestCase):
