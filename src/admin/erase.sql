@@ -21,7 +21,7 @@ $anywhere
 --   $unprocessed  include unprocessed rows
 --   $receipts     the selected receipts, as lines of JSON
 -- Returns three kinds of row: matches (with endpoint and field), totals for each verdict, and batches (with changes
--- and keys).
+-- and keys), in the order in which they are erased.
 WITH RECURSIVE selected_keys AS (
   SELECT k.* FROM unnest(string_to_array($receipts, E'\n', '')::jsonb[]) AS batch,
                   jsonb_to_recordset(batch) AS k (provider text, endpoint text, event_id text)
@@ -95,15 +95,15 @@ WITH RECURSIVE selected_keys AS (
     FROM verdicts GROUP BY key
 )
 SELECT verdict, count(DISTINCT key), coalesce(endpoint, '') AS endpoint, field, NULL AS changes, NULL::jsonb AS keys,
-       0 AS discarded
+       0 AS discarded, NULL::bigint AS batch
   FROM verdicts GROUP BY 1, 3, 4
 UNION ALL
-SELECT verdict, count(*), NULL, NULL, NULL, NULL, count(*) FILTER (WHERE discarded) FROM records GROUP BY verdict
+SELECT verdict, count(*), NULL, NULL, NULL, NULL, count(*) FILTER (WHERE discarded), NULL FROM records GROUP BY verdict
 UNION ALL
-SELECT 0, count(*), NULL, NULL, changes, jsonb_agg(key), 0
+SELECT 0, count(*), NULL, NULL, changes, jsonb_agg(key), 0, batch
   FROM (SELECT *, (row_number() OVER (PARTITION BY changes ORDER BY key) - 1) / $batch_rows AS batch FROM records WHERE verdict = 0) AS numbered
  GROUP BY changes, batch
- ORDER BY endpoint, verdict, field
+ ORDER BY endpoint, verdict, field, changes, batch
 
 -- name: erase_message_source
 -- The endpoint of the erased receipt that a message derives from, or null; it reads "erased" of erase_match.

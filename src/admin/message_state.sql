@@ -44,7 +44,7 @@ CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN STATE_PEND
          UNION ALL
          SELECT 'endpoint ' || endpoint, 'paused', true, NULL, note FROM hookonce_pauses
           WHERE endpoint IN (d.endpoint, split_part(d.endpoint, '/', 1))) AS holds (subject, how, until_resumed, ends_at, detail)
-  WHERE until_resumed OR ends_at > now() ORDER BY until_resumed DESC, until DESC LIMIT 1)
+  WHERE until_resumed OR ends_at > now() ORDER BY until_resumed DESC, until DESC, subject LIMIT 1)
 
 -- name: delivery_delay
 -- An aggregate over pending rows of hookonce_queue_states: how long they are still delayed; null if none is.

@@ -195,7 +195,7 @@ SELECT (extract(epoch FROM (TABLE indexed)) * 1000000)::bigint, (extract(epoch F
   FROM (SELECT * FROM invoices WHERE id = ANY (string_to_array($ids, E'\n'))
         UNION
         SELECT * FROM invoices WHERE (customer_id IN (SELECT unnest((SELECT string_to_array($ids, E'\n'))))) IS TRUE
-         ORDER BY updated_at DESC LIMIT $limit) AS i
+         ORDER BY updated_at DESC, id LIMIT $limit) AS i
        LEFT JOIN ledger_entries AS l ON l.invoice_id = i.id
  ORDER BY i.updated_at DESC, i.id, l.id
 

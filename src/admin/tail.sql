@@ -76,4 +76,4 @@ SELECT to_char(last_at AT TIME ZONE 'UTC', :iso_time_format), endpoint, status, 
  WHERE added > 0
 UNION ALL
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, jsonb_object_agg(key, total) FROM counted
- ORDER BY 1 NULLS FIRST
+ ORDER BY 1 NULLS FIRST, endpoint, status, reason

@@ -23,7 +23,7 @@
                   FROM hookonce_forwards AS d LEFT JOIN LATERAL :delivery_hold AS hold ON finished_at IS NULL
                  WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS next (due),
        LATERAL (SELECT :attempt_scheduled FROM (SELECT due AS available_at) AS earliest) AS next_attempt (scheduled)
- ORDER BY received_at
+ ORDER BY received_at, i.endpoint
 
 -- name: timeline_finished
 -- A column: the time at which the receipt i and all of its forwards had finished; NULL while any of them has not.

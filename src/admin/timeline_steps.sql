@@ -4,6 +4,7 @@
 --
 --   at      When it happened.
 --   stage   Its place among the steps that have the same time.
+--   row_id  The id of its message or ledger entry, if it has one. It orders the steps of one time and stage.
 --   type    What happened. The table in timeline_steps.c has the wording of each type, and a type that it
 --           lacks is never shown.
 --   facts   The values that the wording refers to, as a JSON object.
@@ -94,22 +95,23 @@
             WHERE published_at IS NULL) AS unsent (failed_at) ON true
 
 -- 6. List the steps of the receipt, from its arrival to the handler's effect.
-), receipt_steps (at, stage, type, facts) AS (
-    SELECT i.received_at, 'received', 'received', '{}'::jsonb
+), receipt_steps (at, stage, row_id, type, facts) AS (
+    SELECT i.received_at, 'received', NULL::bigint, 'received', '{}'::jsonb
     UNION ALL
-    SELECT last_at, 'requested', 'requests_failed', jsonb_build_object('count', nullif(deliveries, 1), 'reason', error)
+    SELECT last_at, 'requested', NULL, 'requests_failed',
+           jsonb_build_object('count', nullif(deliveries, 1), 'reason', error)
       FROM :failed_requests_of_event AS requests
     UNION ALL
-    SELECT at, 'handled', 'handler_' || type, facts FROM failures_and_series WHERE message_id IS NULL
+    SELECT at, 'handled', NULL, 'handler_' || type, facts FROM failures_and_series WHERE message_id IS NULL
     UNION ALL
-    SELECT at, 'noted', 'note', jsonb_build_object('note', what) FROM history WHERE attempt IS NULL
+    SELECT at, 'noted', NULL, 'note', jsonb_build_object('note', what) FROM history WHERE attempt IS NULL
     UNION ALL
     -- An event that is only forwarded has the outcome "ignored", which would mislead.
-    SELECT i.processed_at, 'processed', 'outcome', jsonb_build_object('state', i.outcome)
+    SELECT i.processed_at, 'processed', NULL, 'outcome', jsonb_build_object('state', i.outcome)
      WHERE i.processed_at IS NOT NULL
        AND (i.outcome = 'ignored' AND i.last_error IS NULL AND EXISTS (TABLE forwards)) IS NOT TRUE
     UNION ALL
-    SELECT created_at, 'booked', 'booked',
+    SELECT created_at, 'booked', id, 'booked',
            jsonb_build_object('entry', kind, 'amount', :ledger_amount, 'invoice', invoice_id)
       FROM ledger_entries AS l,
            (SELECT ARRAY(SELECT invoice_id FROM ledger_entries WHERE event_id = i.event_id)) AS b (booked_for)
@@ -117,10 +119,10 @@
 
 -- 7. List when each of the handler's messages was written, and its present state.
 ), message_steps AS (
-    SELECT created_at, 'queued', 'message_written', jsonb_build_object('message', event_type, 'redacted', redacted)
+    SELECT created_at, 'queued', id, 'message_written', jsonb_build_object('message', event_type, 'redacted', redacted)
       FROM handler_messages
     UNION ALL
-    SELECT at, stage,
+    SELECT at, stage, id,
            CASE state WHEN STATE_DELIVERED THEN 'message_delivered'
                       WHEN 'skipped' THEN 'message_skipped'
                       WHEN 'ignored' THEN 'message_unrouted'
@@ -132,11 +134,12 @@
 -- 8. List when each forward was queued and confirmed. Here and below, a type that ends in _with_response says
 --    nothing that the step "success" does not say too.
 ), forward_steps AS (
-    SELECT created_at, 'queued', CASE created_at WHEN i.received_at THEN 'queued_on_arrival' ELSE 'queued_later' END,
+    SELECT created_at, 'queued', id,
+           CASE created_at WHEN i.received_at THEN 'queued_on_arrival' ELSE 'queued_later' END,
            jsonb_build_object('sink', sink)
       FROM forwards
     UNION ALL
-    SELECT applied_at, 'confirmed',
+    SELECT applied_at, 'confirmed', id,
            CASE WHEN (id, applied_at) IN (SELECT id, applied_at FROM responses) THEN 'confirmed_with_response'
                 ELSE 'confirmed' END,
            jsonb_build_object('sink', sink, 'marked', marked)
@@ -144,26 +147,26 @@
 
 -- 9. List the deliveries that a replay has followed.
 ), replayed_steps AS (
-    SELECT delivered_at, 'finished',
+    SELECT delivered_at, 'finished', message_id,
            CASE WHEN (message_id, delivered_at) IN (SELECT id, at FROM responses) THEN 'delivered_with_response'
                 ELSE 'delivered' END,
            jsonb_build_object('state', 'processed', 'sink', forward, 'attempt', attempt)
       FROM replayed WHERE forward IS NOT NULL
     UNION ALL
-    SELECT delivered_at, 'finished', 'message_delivered',
+    SELECT delivered_at, 'finished', message_id, 'message_delivered',
            jsonb_build_object('state', STATE_DELIVERED, 'message', event_type,
                               'sinks', string_agg(sink, ', ' ORDER BY lease_token))
       FROM replayed WHERE forward IS NULL GROUP BY message_id, delivered_at, event_type
 
 -- 10. List each forward's open review and its present state. A reason is new if no failed attempt shows it.
 ), state_steps AS (
-    SELECT r.created_at, 'reviewed', 'contradiction', jsonb_build_object('sink', f.sink, 'review', r.id)
+    SELECT r.created_at, 'reviewed', f.id, 'contradiction', jsonb_build_object('sink', f.sink, 'review', r.id)
       FROM forwards AS f JOIN messages AS m USING (id), LATERAL (
            SELECT id, created_at FROM webhook_reviews
             WHERE (provider, endpoint, event_id, reason) = ('outbox', f.sink, m.key, 'applied_with_error')
               AND coalesce(resolved_at, 'infinity') = 'infinity' OFFSET 0) AS r
     UNION ALL
-    SELECT at, stage,
+    SELECT at, stage, id,
            CASE WHEN state = 'processed' AND (id, at) IN (SELECT id, at FROM responses) THEN 'delivered_with_response'
                 WHEN state = 'processed' THEN 'delivered'
                 WHEN state = 'ignored' THEN 'skipped'
@@ -180,18 +183,19 @@
 
 -- 11. Add one step for all of the provider's redeliveries.
 ), redelivery_steps AS (
-    SELECT i.last_delivery_at, 'redelivered', 'redelivered', jsonb_build_object('count', i.deliveries)
+    SELECT i.last_delivery_at, 'redelivered', NULL::bigint, 'redelivered', jsonb_build_object('count', i.deliveries)
      WHERE i.deliveries > 1
 
 -- 12. List the attempts to send: those that are not kept, the failed ones and the successful ones. A "success"
 --     sums up a response, its confirmation and the delivery.
 ), attempt_steps AS (
-    SELECT at, 'omitted', 'omitted', jsonb_build_object('message', message, 'sink', sink, 'gap', :attempts_omitted)
+    SELECT at, 'omitted', message_id, 'omitted',
+           jsonb_build_object('message', message, 'sink', sink, 'gap', :attempts_omitted)
       FROM attempts AS a WHERE omitted > 0
     UNION ALL
-    SELECT at, 'failed', type, facts FROM failures_and_series WHERE message_id IS NOT NULL
+    SELECT at, 'failed', message_id, type, facts FROM failures_and_series WHERE message_id IS NOT NULL
     UNION ALL
-    SELECT at, stage, type,
+    SELECT at, stage, id, type,
            jsonb_build_object('sink', sink, 'attempt', attempt, 'response', response, 'status', status, 'ms', ms)
       FROM responses, LATERAL (VALUES
            ('responded', 'response'),
@@ -204,7 +208,8 @@ SELECT json_agg(facts || jsonb_build_object('type', type, 'at', to_char(at AT TI
                                             'is_own', facts ->> 'sink' = split_part(i.endpoint, '/', 1))
                 ORDER BY stage = 'ongoing', at, array_position(ARRAY[
                     'requested', 'received', 'handled', 'noted', 'processed', 'booked', 'queued', 'omitted',
-                    'failed', 'responded', 'confirmed', 'finished', 'reviewed', 'redelivered', 'ongoing'], stage))
+                    'failed', 'responded', 'confirmed', 'finished', 'reviewed', 'redelivered', 'ongoing'], stage),
+                    row_id, facts ->> 'sink')
   FROM (TABLE receipt_steps UNION ALL TABLE message_steps UNION ALL TABLE forward_steps UNION ALL TABLE replayed_steps
         UNION ALL TABLE state_steps UNION ALL TABLE redelivery_steps UNION ALL TABLE attempt_steps) AS steps
  WHERE type = ANY (string_to_array($step_types, ' ')))

@@ -58,7 +58,7 @@ SELECT e.n, $all OR $type IS NOT NULL OR has_c_handler OR handler IS NOT NULL
 
 -- name: reconcile_seen_types
 -- with: reconciled
--- Returns the event types that the endpoint has received, from 30 days before $since on:
+-- Returns the event types that the endpoint has received, from 30 days before $since on, the earliest first:
 -- the type, the livemode (-1: unknown), the time of the first receipt, and whether they are of connected accounts.
 -- Receipts from before the column test existed show a self-test only by their type.
 SELECT event_type, coalesce(livemode::int, -1), floor(extract(epoch FROM min(received_at)))::bigint, account IS NOT NULL
@@ -67,6 +67,7 @@ SELECT event_type, coalesce(livemode::int, -1), floor(extract(epoch FROM min(rec
    AND received_at > to_timestamp($since) - interval '30 days'
    AND NOT test AND event_type <> 'hookonce.selftest'
  GROUP BY event_type, livemode, account IS NOT NULL
+ ORDER BY min(received_at)
 
 -- name: reconcile_usual_version
 -- with: reconciled

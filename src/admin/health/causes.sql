@@ -71,13 +71,13 @@ WITH accepting AS MATERIALIZED (
 -- More than three narrow keys under one broad key suggest that the error's text contains event data.
 -- They are then reported as one cause, under the broad key.
 SELECT subject, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count),
-       (array_agg(last_error ORDER BY latest DESC))[1], cause,
+       (array_agg(last_error ORDER BY latest DESC, last_error))[1], cause,
        CASE WHEN min(event_type) = max(event_type) THEN min(event_type) END,
        bool_or(dead), CASE WHEN min(last_error) = max(last_error) THEN min(parked_for) END, sum(fingerprint::numeric), of_test,
        sink, bool_or(unconfirmed),
        bool_and(never_confirmed), bool_or(lacks_text), bool_or(refused), bool_or(accepts_others),
-       (array_agg(withheld ORDER BY latest DESC) FILTER (WHERE refused))[1]
+       (array_agg(withheld ORDER BY latest DESC, last_error) FILTER (WHERE refused))[1]
   FROM (SELECT *, CASE WHEN max(rank) OVER (PARTITION BY of_test, broad) > 3 THEN broad ELSE narrow END AS cause
           FROM (SELECT *, dense_rank() OVER (PARTITION BY of_test, broad ORDER BY narrow) AS rank FROM errors) AS ranked) AS keyed
  GROUP BY subject, sink, cause, of_test
- ORDER BY of_test, bool_or(dead) DESC, min(since) LIMIT 200
+ ORDER BY of_test, bool_or(dead) DESC, min(since), subject, sink, cause LIMIT 200

@@ -35,7 +35,7 @@
 )
 SELECT sink, floor(extract(epoch FROM min(since)))::bigint, extract(epoch FROM max(received_at))::bigint, count(*), event_type
   FROM left_out WHERE :meets_conditions
- GROUP BY sink, event_type ORDER BY 2
+ GROUP BY sink, event_type ORDER BY 2, sink, event_type
 
 -- name: corrections_conditions
 -- A part of corrections_forwards and unreached_events, for a role that may read payloads: the event meets the sink's "when".
@@ -70,4 +70,4 @@ SELECT section, floor(extract(epoch FROM since))::bigint, extract(epoch FROM lat
        b.provider, pattern, removed, b.provider = missed.provider
   FROM missed JOIN bindings AS b ON matched = '{}' AND (NOT removed OR removed_at >= first)
  WHERE EXISTS (SELECT FROM webhook_handlers)
- ORDER BY since, section, event_type, CASE WHEN removed THEN removed_at END NULLS LAST
+ ORDER BY since, section, event_type, CASE WHEN removed THEN removed_at END NULLS LAST, b.provider, pattern

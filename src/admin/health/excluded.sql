@@ -34,7 +34,7 @@ SELECT endpoint, floor(extract(epoch FROM min(received_at)))::bigint, extract(ep
                         array_to_string((array_agg(DISTINCT left(event_type, 60)))[:5], ', ')),
        is_suspect AND (bool_or(is_live_at_test) OR count(*) >= 3
                        AND (applied_at IS NULL OR max(received_at) > min(received_at) + interval '1 day'))
-  FROM marked GROUP BY endpoint, applied_at, is_suspect
+  FROM marked GROUP BY endpoint, applied_at, is_suspect ORDER BY endpoint, is_suspect
 
 -- name: excluded_origins
 -- Such events by endpoint and origin. The detail lists some types of the endpoint's events of connected accounts. The

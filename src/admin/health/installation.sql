@@ -15,7 +15,7 @@ SELECT provider, 0, 0, 0, string_agg(event_type, ', ' ORDER BY event_type),
   FROM webhook_handlers
  WHERE NOT EXISTS (SELECT FROM functions WHERE name = parse_ident(handler, false)
                                            AND arguments = replace(substring(handler FROM '\(([^(]*)\)$'), '"', ''))
- GROUP BY provider, 6
+ GROUP BY provider, 6 ORDER BY provider, 6
 
 -- name: installation_daemons
 -- The queues whose latest heartbeat came from a daemon rather than from a cron job. The first time is

@@ -19,7 +19,7 @@ SELECT section, floor(extract(epoch FROM min(received_at)))::bigint, extract(epo
  WHERE outcome = 'ignored' AND last_error IS NULL AND has_payload AND processed_at > handled_since
    AND (SELECT true FROM hookonce_forwards AS f
          WHERE (f.provider, f.endpoint, f.event_id) = (e.provider, e.endpoint, e.event_id) LIMIT 1) IS NULL
- GROUP BY section, event_type ORDER BY 2
+ GROUP BY section, event_type ORDER BY 2, section, event_type
 
 -- name: lapses_forwards
 -- Events without a forward to a sink that had already got one of their type. An event that went to a sink which no longer
@@ -38,7 +38,7 @@ SELECT sink, floor(extract(epoch FROM min(received_at)))::bigint, extract(epoch 
        count(*), event_type, section
   FROM events JOIN routes USING (section, event_type)
  WHERE received_at > since AND has_payload AND sink <> ALL (sinks) AND sinks <@ string_to_array($sinks, ' ')
- GROUP BY sink, section, event_type ORDER BY 2
+ GROUP BY sink, section, event_type ORDER BY 2, sink, section, event_type
 
 -- name: lapses_snapshots
 -- Stripe's thin events, v1.TYPE, that were ignored and not forwarded, and whose snapshot, TYPE about the same object, is
@@ -81,4 +81,4 @@ SELECT endpoint, floor(extract(epoch FROM since))::bigint, extract(epoch FROM la
        type LIKE ANY (patterns), 'v1.' || type LIKE ANY (patterns)
   FROM missing, (SELECT array_agg(replace(regexp_replace(event_type, '[_%\\]', '\\\&', 'g'), '*', '%'))
                    FROM webhook_handlers WHERE provider = 'stripe') AS bindings (patterns)
- ORDER BY 2
+ ORDER BY 2, endpoint, type

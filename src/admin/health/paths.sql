@@ -21,7 +21,7 @@ SELECT s.sink, extract(epoch FROM min(created_at))::bigint, extract(epoch FROM m
        count(*) FILTER (WHERE NOT test)
   FROM unproven AS s, LATERAL (SELECT * FROM messages WHERE sink = s.sink LIMIT 100) AS m
  WHERE created_at > :recent_since AND NOT :has_value
- GROUP BY s.sink, place
+ GROUP BY s.sink, place ORDER BY s.sink, place
 
 -- name: paths_order_value
 -- Whether the current path finds a value in the event of the message m. Once the event is purged, only an ordered

@@ -8,7 +8,7 @@
 SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count), endpoint
   FROM :backlog_forwards AS f
  WHERE NOT test
- GROUP BY sink, endpoint
+ GROUP BY sink, endpoint ORDER BY sink, endpoint
 
 -- name: queues_routed
 -- with: backlog
@@ -16,7 +16,7 @@ SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(late
 SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count),
        sum(count) FILTER (WHERE withheld)
   FROM :backlog_routed AS r
- GROUP BY sink
+ GROUP BY sink ORDER BY sink
 
 -- name: queues_unqueued
 -- with: backlog
@@ -86,4 +86,4 @@ SELECT endpoint, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::
             WHEN reason IN ('parked', 'attempts_exhausted')
             THEN endpoint NOT IN (SELECT DISTINCT endpoint FROM webhook_inbox WHERE :receipt_dead)
             ELSE true END
- ORDER BY since LIMIT 200
+ ORDER BY since, endpoint, reason LIMIT 200

@@ -54,4 +54,4 @@ SELECT subject, floor(extract(epoch FROM min(received_at)))::bigint, extract(epo
        count(*) FILTER (WHERE (received_at <= until) IS NOT TRUE)
   FROM kinds LEFT JOIN exemptions USING (section)
  GROUP BY kind, subject
- ORDER BY kind, min(received_at)
+ ORDER BY kind, min(received_at), subject

@@ -98,6 +98,7 @@ SELECT hookonce_queue_admit($most::integer)
 -- Returns, for the log, those of the messages $ids that no sink took.
 SELECT coalesce(idempotency_key, 'outbox:' || id), event_type, aggregate_id FROM outbox
  WHERE id = ANY ($ids::bigint[]) AND NOT isfinite(published_at)
+ ORDER BY id
 
 -- name: routing_refresh
 -- Has up to $most unsent messages routed again if their routing hash is not $hash, and returns how many. Two ranges stand
