@@ -65,7 +65,7 @@ MIGRATIONS = $(sort $(wildcard db/migrations/0*.sql))
 
 # Debian's packages, by what uses them.
 BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev
-PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd sqlite3
+PACKAGES = $(BUILD_PACKAGES) ca-certificates postgresql lighttpd sqlite3
 # What takes the place of systemd.
 INIT_PACKAGES = spawn-fcgi multiwatch cron
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper fakeroot lintian
@@ -277,7 +277,7 @@ uninstall: sdk ## remove the installed files (use the same PREFIX)
 		rmdir $(DESTDIR)$$folder 2>/dev/null || true; done
 
 deps: ## install the build dependencies, PostgreSQL, a web server if there is none, and spawn-fcgi without systemd
-	@tests/packages.sh $(BUILD_PACKAGES) postgresql httpd $(if $(wildcard /run/systemd/system),,$(INIT_PACKAGES))
+	@tests/packages.sh $(BUILD_PACKAGES) ca-certificates postgresql httpd $(if $(wildcard /run/systemd/system),,$(INIT_PACKAGES))
 
 run: ## install dependencies, build, and run a local demo
 	@tests/packages.sh $(if $(DATABASE_URL),$(PACKAGES:postgresql=postgresql-client),$(PACKAGES))

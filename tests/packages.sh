@@ -45,6 +45,7 @@ is_usable() {
     mariadb-client-core) has mariadb ;;
     ruby-*) ruby -e "gem '${1#ruby-}'" ;;
     php-codesniffer) has phpcs ;;
+    ca-certificates) test -d /etc/ssl/certs ;;
     procps) has pgrep ;;
     iproute2) has ip ;;
     prometheus) has promtool ;;

@@ -26,6 +26,7 @@ class Targets(unittest.TestCase):
         self.assertLessEqual({"git", "libinih-dev", "python3-aiosmtpd"}, requested("test-slow") - requested("test"))
         self.assertLessEqual({"apache2", "nginx-light", "php-cli", "prometheus", "systemd"}, requested("test-long") - requested("test"))
         self.assertNotIn("lighttpd", requested("deps"))
+        self.assertIn("ca-certificates", requested("deps"))  # libcurl only recommends it, and the README forwards over HTTPS
 
     def test_deb_installs_the_build_dependencies(self):
         with open(os.path.join(hook.ROOT, "httpd-conf/packaging/debian/control")) as f:
