@@ -12,6 +12,7 @@ mkdir -p "$own"
 chmod 755 var "$own"
 trap 'tests/tools/cluster.sh remove "$own/pg"; rm -rf "$own"; rmdir var 2>/dev/null || true' EXIT
 trap 'exit 130' INT TERM HUP
+unset $(env | sed -n '/^PGBIN=/d; s/^\(PG[A-Z0-9_]*\)=.*/\1/p') # meant for another server
 DATABASE_URL=$(tests/tools/cluster.sh start "$own/pg")
 export DATABASE_URL
 for f in db/migrations/0*.sql; do

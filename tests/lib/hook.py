@@ -35,6 +35,11 @@ REPORTS = os.path.join(TESTS, "data/reports")
 SERVER = os.environ.get("TEST_CLUSTER", "")  # folder of the private cluster
 CONNINFO = os.environ.get("TEST_CONNINFO", "")  # its connection string, dbname last
 
+# The user's shell may be set up for another server or installation, which no test may reach or depend on.
+for _name in set(os.environ) - {"PGBIN", "PGBOUNCER"}:
+    if _name.startswith(("PG", "DATABASE_URL", "HOOKONCE_", "STRIPE_")):
+        del os.environ[_name]
+
 # The modules in the subdirectories of lib are imported by their bare names. A script imports hook first.
 sys.path[:0] = glob.glob(TESTS + "/lib/[a-z]*/")
 TEMPLATE = "migrated"  # the database that each test copies

@@ -251,7 +251,7 @@ if [ -n "${DATABASE_URL:-}" ]; then
     "$hookonce" migrate --config "$conf" || fail "the tables could not be created."
 else
     echo "PostgreSQL: a private cluster in var/demo, on a Unix socket only"
-    unset $(env | sed -n '/^PGBIN=/d; s/^\(PG[A-Z]*\)=.*/\1/p') # meant for another server
+    unset $(env | sed -n '/^PGBIN=/d; s/^\(PG[A-Z0-9_]*\)=.*/\1/p') # meant for another server
     database="postgresql://hookonce@:5432/postgres?host=$demo/hookonce/postgres" # serve starts this one
     new=processed
     write_configuration

@@ -201,9 +201,10 @@ def generate(sql, texts=None):
 
 def main():
     sys.path.insert(0, str(ROOT / "tests/lib"))
+    import hook
     import postgres
 
-    cluster = ROOT / "tests/tools/cluster.sh"
+    cluster = hook.TESTS + "/tools/cluster.sh"
     directory = tempfile.mkdtemp(prefix="hookschema")
     os.chmod(directory, 0o755)
     try:

@@ -195,7 +195,7 @@ class Services(unittest.TestCase):
         with tempfile.TemporaryDirectory() as d:
             for name in UNITS:
                 text = source(SYSTEMD, name)
-                text = re.sub(r"(?<=^ExecStart=)/usr/local/(?:lib/hookonce|bin)", hook.BUILD, text, flags=re.M)
+                text = re.sub(r"(?<=^ExecStart=)/usr/local/(?:lib/hookonce|bin)(\S+)", r'"%s\1"' % hook.BUILD, text, flags=re.M)
                 with open(os.path.join(d, name), "w") as f:
                     f.write(text)
             units = [os.path.join(d, u.replace("@", "@%d" % n)) for u in UNITS for n in ((1, 2) if "@" in u else (0,))]

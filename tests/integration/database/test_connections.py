@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hook
 import pooler
+import postgres
 import proxy
 
 EVENT = hook.paid("evt_1")
@@ -481,15 +482,16 @@ class Pooler(hook.Case):
 
     def test_left_by_another_program(self):
         """Another program left its search_path in the only session: deliveries go on, migrate finds the inbox,
-        and that program has its own again."""
+        and that program has its own again. It stays connected, because PgBouncer 1.26 keeps a search_path for each client."""
         url = self.env["DATABASE_URL"]
-        hook.psql(url, "SET search_path = pg_temp")
+        other = postgres.Connection(url)
+        other.run("SET search_path = pg_temp")
         r = self.responder()
         for word in ("processed", "duplicate", "duplicate"):
             self.assertAnswer(r.request(hook.signed(EVENT), EVENT), 200, word)
         run = subprocess.run([hook.OPERATOR, "migrate", "--database", url], capture_output=True, text=True)
         self.assertIn("nothing to do", run.stdout, run.stderr)
-        self.assertEqual(hook.psql(url, "SHOW search_path"), [("pg_temp",)])
+        self.assertEqual(other.run("SHOW search_path"), [("pg_temp",)])
 
     def test_after_a_failure(self):
         """What the server skipped behind a failed effect is prepared anew, under a name that PgBouncer, which keeps

@@ -1,4 +1,5 @@
-"""GitHub's workflows run the steps that .ci/run has, and there no test passes by not running. Garbage collections stay short."""
+"""GitHub's workflows run the steps that .ci/run has, and there no test passes by not running.
+The user's shell does not affect the tests, and garbage collections stay short."""
 import gc
 import os
 import pathlib
@@ -57,6 +58,14 @@ class NotRunning(unittest.TestCase):
         with unittest.mock.patch.dict(os.environ, CI="true"):
             self.assertIsNone(skips.error("run make test-boot"))
             self.assertIn("does not allow", skips.error("run make test-boot", is_guard=True))
+
+
+class UsersShell(unittest.TestCase):
+    def test_the_settings_for_another_server_are_ignored(self):
+        others = {"PGPORT": "1", "PGSERVICE": "none", "PGCONNECT_TIMEOUT": "never", "HOOKONCE_CONF": hook.NOWHERE}
+        run = subprocess.run(["pytest-3", "tests/integration/database/test_connections.py::Pooler::test_left_by_another_program"], cwd=ROOT,
+                             env={**os.environ, **others, "PYTEST_ADDOPTS": ""}, capture_output=True, text=True, timeout=hook.PATIENCE)
+        self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
 
 
 class Pauses(unittest.TestCase):

@@ -13,7 +13,7 @@ import unittest
 import hook
 
 EVENT, INVOICE = "evt_1FxTstRxrT56hQYFVto6yCMH", "in_1FxTstBKur83NY56MhvazZho"
-VARIABLES = ("MAKE", "MFLAGS", "DATABASE_URL", "HOOKONCE", "STRIPE", "ONCE", "PG")
+VARIABLES = ("MAKE", "MFLAGS", "ONCE", "PGBIN")
 
 
 class Demo(unittest.TestCase):
@@ -109,7 +109,7 @@ class Demo(unittest.TestCase):
                 taken.listen()
             except OSError:
                 pass  # taken by another
-            out = self.once(PGPORT="1", PGHOST="/proc/nowhere", PGOPTIONS="-c no_such_setting=1")
+            out = self.once(PGPORT="1", PGHOST="/proc/nowhere", PGOPTIONS="-c no_such_setting=1", PGCONNECT_TIMEOUT="never")
         self.assertShown(out, *self.FRESH)
         self.assertNotIn(":8080/", out)
         self.assertEqual(out.count("hookonce: ts="), 4)

@@ -146,6 +146,5 @@ class PayPalTrust(Shape):
         self.assertUnavailable("name does not match")
 
     def test_expired(self):
-        request = sns.with_key("req", "-new", "-subj", "/CN=" + PAYPAL_CERT_NAME, "-key")
-        self.response = 200, {}, sns.with_key("x509", "-req", "-days", "-1", "-key", text=request)
+        self.response = 200, {}, sns.with_key("req", "-x509", "-days", "1", "-subj", "/CN=" + PAYPAL_CERT_NAME, "-key", wrap=("faketime", "2 days ago"))
         self.assertUnavailable("has expired")

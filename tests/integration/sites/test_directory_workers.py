@@ -98,7 +98,7 @@ class Workers(Directory):
     def test_systemd_drop_in(self):
         units = ["%s/hookonce-%s.service" % (self.top, name) for name in ("worker", "dispatch", "drain", "purge", "check")]
         for unit in units:
-            write(unit, read(CONF + "/" + os.path.basename(unit)).replace("/usr/local/bin", hook.BUILD), 0o644)
+            write(unit, read(CONF + "/" + os.path.basename(unit)).replace("/usr/local/bin/hookonce", '"%s"' % hook.OPERATOR), 0o644)
             os.mkdir(unit + ".d")
             shutil.copy(CONF + "/hookonce-sites.conf", unit + ".d")
         run = subprocess.run(["systemd-analyze", "verify", "--man=no", "--recursive-errors=no", *units], capture_output=True, text=True)

@@ -174,10 +174,9 @@ class Instance:
         hook.wait_for(self.listens, 20, self.kind)
 
     def run(self, command, **more):
-        env = {k: v for k, v in os.environ.items() if not k.startswith(("PG", "HOOKONCE"))}
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=self.errors,
                                 stderr=self.errors, start_new_session=True,
-                                env={**env, **more.pop("env", {})}, **more)
+                                env={**os.environ, **more.pop("env", {})}, **more)
 
     def listens(self):
         if self.server.poll() is not None:

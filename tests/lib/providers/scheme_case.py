@@ -41,8 +41,8 @@ class Shape(hook.Case):
         return self.hookonce("config", code=3).stderr
 
 
-def openssl(*args, text=b""):
-    return subprocess.run(["openssl", *args], input=text, capture_output=True, check=True).stdout
+def openssl(*args, text=b"", wrap=()):
+    return subprocess.run([*wrap, "openssl", *args], input=text, capture_output=True, check=True).stdout
 
 
 class ListCase(Shape):

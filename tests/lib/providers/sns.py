@@ -13,11 +13,11 @@ CERT_PATH = "/SimpleNotificationService-0123456789abcdef0123456789abcdef.pem"
 SIGNED = ("Message", "MessageId", "Subject", "SubscribeURL", "Timestamp", "Token", "TopicArn", "Type")
 
 
-def with_key(*args, text=b""):
+def with_key(*args, **more):
     """Runs openssl with the key's file as the last argument."""
     with tempfile.NamedTemporaryFile(buffering=0) as key:
         key.write(presets.pair("rsa", "its own")[0])
-        return openssl(*args, key.name, text=text)
+        return openssl(*args, key.name, **more)
 
 
 @functools.lru_cache(None)
