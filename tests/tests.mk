@@ -3,11 +3,11 @@
 
 # Debian's packages, by what uses them. git and libinih-dev build earlier releases for the upgrade tests.
 TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist python3-psycopg curl faketime strace procps openssl pgbouncer
-LONG_PACKAGES = php-cli apache2 libapache2-mod-fcgid nginx-light spawn-fcgi prometheus systemd mandoc jq
+LONG_PACKAGES = php-cli apache2 libapache2-mod-fcgid libapache2-mod-php nginx-light spawn-fcgi prometheus systemd mandoc jq
 SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch cron mmdebstrap buildah iproute2 \
 	patroni python3-etcd etcd-server haproxy logrotate \
 	mariadb-server-core mariadb-client-core python3-pymysql php-mysql php-sqlite3 php-laravel-framework wordpress \
-	composer libapache2-mod-php php-fpm php-zip php-nyholm-psr7 php-doctrine-orm php-symfony-cache php-symfony-framework-bundle \
+	composer php-fpm php-zip php-nyholm-psr7 php-doctrine-orm php-symfony-cache php-symfony-framework-bundle \
 	ruby-actionmailbox ruby-activejob ruby-delayed-job-active-record ruby-sinatra bundler \
 	python3-mysqldb ruby-railties ruby-activerecord ruby-mysql2 ruby-pg ruby-sqlite3 puma prometheus-alertmanager docker-registry
 STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
@@ -150,13 +150,12 @@ $(B)/replay_%: tests/fuzz/%.c tests/fuzz/input.c tests/tools/replay.c tests/fuzz
 ##@ Test on other systems
 
 # PG="13 19" selects major versions, SUITES=tests/unit selects tests.
-matrix: long-deps $(if $(filter slow all,$(TESTS)),slow-deps) ## run the database tests on each PostgreSQL major version from 13
-	@+$(SUBMAKE) all $(B)/tests
+matrix: test-programs long-deps $(if $(filter slow all,$(TESTS)),slow-deps) ## run the quick and database tests on each PostgreSQL from 13
 	@B=$(B) SUITES="$(SUITES)" tests/tools/matrix.sh $(PG)
 
-# SUITES selects other tests, and then installs what the long tests need too.
-debian: ## build and test on the other Debian release, 12 or 13 (5 minutes)
-	@tests/tools/debian.sh $(PACKAGES) $(TEST_PACKAGES) $(if $(SUITES),$(LONG_PACKAGES),php-cli) $(STYLE_PACKAGES)
+# DEBIAN="trixie testing" selects releases, SUITES selects tests.
+debian: ## run the README's commands on a fresh Debian 12, 13 and testing (root)
+	@tests/tools/debian.sh $(DEBIAN)
 
 # One part after the other, also with -j: two test runs would see each other's ports and processes.
 HOST_PARTS = hosts-archive hosts-ubuntu-24.04 hosts-ubuntu-22.04
@@ -212,13 +211,16 @@ $(B)/connect: tests/bench/connect.c $(SHIMS:%=$(B)/shims/%.o) $(B)/hookonce.a
 
 CHECKS = check-roles check-format check-headers check-layers check-man check-sql check-tidy check-paths check-scripts \
 	check-mutants check-types check-php check-ruby check-javascript check-words check-workflows
-.PHONY: lint lint-deps analyze $(CHECKS)
+.PHONY: lint lint-deps style-deps analyze $(CHECKS)
 
 lint: lint-deps ## run the style checks and static analysis
 	@+$(SUBMAKE) $(CHECKS)
 
 lint-deps:
 	@tests/packages.sh $(BUILD_PACKAGES) $(LINT_PACKAGES)
+
+style-deps:
+	@tests/packages.sh $(STYLE_PACKAGES)
 
 check-headers check-tidy check-mutants: | $(SQL_HEADERS)
 

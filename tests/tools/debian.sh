@@ -1,58 +1,105 @@
 #!/bin/sh
-# Builds and tests on the other Debian release, 12 or 13: in a fresh root, as an ordinary user.
-#   tests/tools/debian.sh PACKAGE...     what is to be installed there
-# SUITES names other suites. Nothing is left of the root, and all ends after a quarter of an hour.
+# Runs the README's two commands, make run and make test, on Debian's releases: as a user with sudo, and as root.
+# Each run gets a fresh root directory that has only make and sudo, so the commands must install all that they need.
+#   tests/tools/debian.sh [RELEASE...]     by default: bookworm trixie testing
+# SUITES narrows the tests, as for make test. Nothing is left of a root, and each run ends after 45 minutes.
 set -eu
 cd "$(dirname "$0")/../.."
-it=tests/integration
-# What differs between the releases is the compiler and the libraries: libfcgi, OpenSSL, json-c, libpq and libcurl.
-# These suites exercise them. Another PostgreSQL version is the subject of matrix.sh.
-suites="${SUITES:-tests/unit $it/receive/test_cgi.py $it/receive/test_fcgi.py $it/receive/test_providers.py \
-    $it/outbox/test_dispatch.py $it/deploy/test_demo.py}"
 
-# In namespaces of its own, so that no mount and no process outlives it.
-inside() {
-    root=$1 release=$2
-    shift 2
-    mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io \
-        --include="make $*" "$release" "$root" "$(tests/tools/mirror.sh)"
+# A reader's shell may be set up for another server. Each of these would break a program that used it.
+other_server="PGHOST=/proc/nowhere PGPORT=1 PGUSER=nobody PGDATABASE=none PGDATA=/proc/nowhere PGSERVICE=none
+    PGOPTIONS=--no_such_setting=1 PGCONNECT_TIMEOUT=never"
+
+create_root() {
+    # The root uses this system's mirror, so it needs the same proxy, and the same rules for the age of an index.
+    mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include="make sudo passwd" \
+        --aptopt="$(apt-config dump | grep -Ei '^Acquire( |::Check-|::http)')" "$release" "$root" "$(tests/tools/mirror.sh)"
+    mount --bind "$root" "$root" # the tests' own mount namespaces need / to be a mount point
     mount -t proc proc "$root/proc"
     mount --rbind /dev "$root/dev"
     mount -t tmpfs tmpfs "$root/dev/shm"
+    echo "127.0.0.1 localhost $(uname -n)" >"$root/etc/hosts"
     chroot "$root" useradd --create-home me
-    mkdir "$root/home/me/hookonce"
-    tar -c --exclude='./build*' --exclude=./var --exclude=./.git . | tar -x -C "$root/home/me/hookonce"
-    chroot "$root" sh -c 'chown -R me:me /home/me && chmod 700 /home/me'
-    echo "Debian $release is there after $(($(date +%s) - began)) s"
-    # Only the checks whose verdict depends on the version of their tool; check-paths is the compiler's analyzer.
-    within me "make -s -j$(nproc) OPT=-O2 all faults build/tests && pytest-3 -n 6 -m 'not slow' $suites &&
-        make -s -j$(nproc) check-format check-man check-scripts check-paths"
-    within root "pytest-3 -m 'not slow' $it/cli/test_doctor.py && make -s run ONCE=1" # its servers have no way through the home
+    echo 'me ALL=(ALL) NOPASSWD: ALL' >"$root/etc/sudoers.d/me"
 }
 
+# The home is closed to the users of the servers that root's tests start.
+copy_source() {
+    mkdir -p "$root$checkout"
+    tar -c --exclude='./build*' --exclude=./var --exclude=./.git . | tar -x -C "$root$checkout"
+    chroot "$root" chown -R "$user:" "$home"
+    chmod 700 "$root$home"
+}
+
+# Runs a command in the source's directory, with the environment of the user's login.
 within() {
-    chroot "$root" setpriv --reuid "$1" --regid "$1" --init-groups env -i LANG=C.UTF-8 HOME=/home/me CI="${CI:-}" \
-        PATH=/usr/sbin:/usr/bin:/sbin:/bin sh -euc "cd /home/me/hookonce && $2"
+    chroot "$root" setpriv --reuid "$user" --regid "$user" --init-groups env -i --chdir="$checkout" \
+        LANG=C.UTF-8 HOME="$home" PATH="$path" CI="${CI:-}" SUITES="${SUITES:-}" $other_server "$@"
+}
+
+# Ends the demo as Ctrl-C does, with a signal to its process group. make then fails, so the last message is the verdict.
+run_demo() {
+    within env --default-signal=INT setsid sh -c 'echo $$ && exec make run' 2>&1 | {
+        read -r group
+        stopped=false
+        while IFS= read -r line; do
+            printf '%s\n' "$line"
+            case $line in
+            "Following the log:") kill -INT "-$group" ;;
+            "Stopped, and removed var/demo.") stopped=true ;;
+            esac
+        done
+        $stopped
+    }
+}
+
+# .ci/run has these for this system's release. The checks are those whose verdict depends on the version of their tool.
+check_other_stable_release() {
+    [ "$release" != testing ] && ! grep -qsx "VERSION_CODENAME=$release" /etc/os-release || return 0
+    within make test-long
+    within make -s style-deps
+    within make -s "-j$(nproc)" check-format check-man check-scripts check-paths
 }
 
 cannot() {
-    echo "cannot test on Debian $release: $1" >&2
+    echo "cannot test in a fresh root: $1" >&2
     exit 1
 }
 
-if [ "$1" = --inside ]; then
-    shift
-    inside "$@"
+# In namespaces of its own, so that no mount and no process outlives it.
+if [ "${1:-}" = --inside ]; then
+    root=$2 release=$3 user=$4
+    case $user in
+    root) home=/root path=/usr/sbin:/usr/bin:/sbin:/bin ;;
+    *) home=/home/$user path=/usr/bin:/bin ;;
+    esac
+    checkout="$home/My Downloads/hookonce"
+    create_root
+    copy_source
+    run_demo
+    within make test
+    [ "$user" != root ] || check_other_stable_release
     exit
 fi
-release=trixie
-! grep -qs '^VERSION_CODENAME=trixie' /etc/os-release || release=bookworm
+
 [ "$(id -u)" = 0 ] || cannot "this takes root"
 unshare --mount-proc --pid --fork true || cannot "this takes the right to mount, in a container that of --privileged"
 tests/packages.sh mmdebstrap
-began=$(date +%s)
-export began
-root=$(mktemp -d "/var/tmp/hookonce-$release.XXXXXX")
+root='' failed=''
 trap 'rm -rf --one-file-system "$root"' EXIT
 trap 'exit 130' INT TERM HUP
-timeout 15m unshare --mount-proc --pid --fork --kill-child "$0" --inside "$root" "$release" "$@"
+[ $# -gt 0 ] || set -- bookworm trixie testing
+for release in "$@"; do
+    for user in me root; do
+        began=$(date +%s) result=passed
+        root=$(mktemp -d "/var/tmp/hookonce-$release.XXXXXX")
+        timeout --foreground --signal=KILL 45m unshare --mount-proc --pid --fork --kill-child \
+            tests/tools/debian.sh --inside "$root" "$release" "$user" </dev/null || result=FAILED failed="$failed $release/$user"
+        rm -rf --one-file-system "$root"
+        echo "== Debian $release, as $user: $result after $(($(date +%s) - began)) s"
+    done
+done
+[ -z "$failed" ] || {
+    echo "failed:$failed" >&2
+    exit 1
+}

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Runs the suites in which the server's version can matter, those of SQL, sessions and dumps, on a real PostgreSQL
-# of each major version in use.
+# Runs the tests of make test, and the other suites of SQL, sessions and dumps, on a real PostgreSQL of each major
+# version in use.
 #   tests/tools/matrix.sh [MAJOR...]     all that tests/tools/matrix.versions names, or these alone: 13 19
-# SUITES names other suites, TESTS=all takes their slow tests too, B is the folder of the programs, JOBS how many
+# SUITES replaces all of these, TESTS=all takes the slow tests too, B is the folder of the programs, JOBS how many
 # suites run at the same time.
 # The servers are installed into build-matrix: from conda-forge, or from npm where conda-forge has no build.
 # psql and pg_dump are the system's.
@@ -21,8 +21,7 @@ suites="${SUITES:-$it/worker/test_example_handlers.py $it/outbox/test_dispatch.p
     $it/database/test_name_collisions.py $it/database/test_roles.py $it/receive/test_response_counts.py \
     $it/database/test_timeouts.py $it/worker/test_claims.py $it/receive/test_lists.py $it/receive/test_variants.py \
     $it/outbox/test_sink_queues.py $it/outbox/test_queue_locks.py $it/database/test_flat_costs.py $it/worker/test_pause.py
-    $it/receive/test_batches.py $it/forward tests/unit}"
-[ -n "${SUITES:-}" ] || export UNIT="${UNIT:-@(claim|db|db_gate|handler_invoice|inbox|reconcile|schema)/*}" # those with a database
+    $it/receive/test_batches.py $it/forward}"
 [ $# -gt 0 ] || set -- $(sed 's/\..*//' tests/tools/matrix.versions)
 
 servers=$(tests/tools/cluster.sh folder "$PWD/build-matrix") # elsewhere, if the user postgres cannot reach the checkout
@@ -54,15 +53,25 @@ server() {
     echo "$bin"
 }
 
+run() { # NAME MARKS SUITE...
+    name=$1 log=build-matrix/$major-$1.log
+    shift
+    pytest-3 -q -n "${JOBS:-6}" -m "$@" >"$log" 2>&1 || {
+        failed=1
+        cat "$log"
+    }
+    echo "PostgreSQL $major, $name tests: $(tail -n 1 "$log")"
+}
+
 failed=0
 for major in "$@"; do
     PGBIN=$(server "$major")
     export PGBIN
-    log=build-matrix/$major.log
-    pytest-3 -q -n "${JOBS:-6}" -m "$marks" $suites >"$log" 2>&1 || {
-        failed=1
-        cat "$log"
-    }
-    echo "PostgreSQL $major: $(tail -n 1 "$log")"
+    if [ -n "${SUITES:-}" ]; then
+        run selected "$marks" $suites
+    else
+        run quick 'not slow and not long' $(grep ^tests/ tests/quick.txt)
+        run other "(slow or long)${marks:+ and $marks}" $suites
+    fi
 done
 exit $failed
