@@ -8,6 +8,10 @@ set -eu
 umask 022
 cd -P "$(dirname "$0")/../.."
 PATH=$PATH:/usr/sbin
+# Debian's /usr/bin/psql is a wrapper, which obeys the user's choice of a cluster and may print warnings about it.
+for psql in /usr/lib/postgresql/*/bin/psql; do
+    [ ! -x "$psql" ] || PATH=${psql%/psql}:$PATH
+done
 hookonce=${B:-build}/hookonce
 link=$PWD/var/demo # or the folder itself: see cluster.sh
 demo=$(readlink -m "$link")

@@ -100,7 +100,7 @@ class Demo(unittest.TestCase):
     @hook.long
     def test_once(self):
         """ONCE=1: new, duplicate, refused, one payment; ends with 0; nothing is left. Also
-        where everybody may enter, with a taken port, and with PG variables about."""
+        where everybody may enter, with a taken port, and with a user's settings for another server."""
         os.chmod(self.outer, 0o755)
         with socket.socket() as taken:
             taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -109,7 +109,9 @@ class Demo(unittest.TestCase):
                 taken.listen()
             except OSError:
                 pass  # taken by another
-            out = self.once(PGPORT="1", PGHOST="/proc/nowhere", PGOPTIONS="-c no_such_setting=1", PGCONNECT_TIMEOUT="never")
+            with open(self.outer + "/.postgresqlrc", "w") as f:
+                f.write("15 dropped *\n")
+            out = self.once(PGPORT="1", PGHOST="/proc/nowhere", PGOPTIONS="-c no_such_setting=1", PGCONNECT_TIMEOUT="never", HOME=self.outer)
         self.assertShown(out, *self.FRESH)
         self.assertNotIn(":8080/", out)
         self.assertEqual(out.count("hookonce: ts="), 4)
