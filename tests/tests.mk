@@ -153,7 +153,7 @@ $(B)/replay_%: tests/fuzz/%.c tests/fuzz/input.c tests/tools/replay.c tests/fuzz
 matrix: test-programs long-deps $(if $(filter slow all,$(TESTS)),slow-deps) ## run the quick and database tests on each PostgreSQL from 13
 	@B=$(B) SUITES="$(SUITES)" tests/tools/matrix.sh $(PG)
 
-# DEBIAN="trixie testing" selects releases, SUITES selects tests.
+# DEBIAN="trixie testing" selects releases.
 debian: ## run the README's commands on a fresh Debian 12, 13 and testing (root)
 	@tests/tools/debian.sh $(DEBIAN)
 

@@ -55,7 +55,7 @@ class Inbox:
     def fill(self, receipts):
         self.hookonce("migrate")
         if not self.sql("SELECT 1 FROM webhook_inbox LIMIT 1"):
-            hook.psql(self.url, "\\set receipts %d\n\\set days 400\n\\i '%s/bench/dashboard.sql'" % (receipts, hook.TESTS))
+            hook.psql(self.url, "\\set receipts %d\n\\set days 400\n" % receipts + hook.include("tests/bench/dashboard.sql"))
         if not self.sql("SELECT to_regclass('complete_index')")[0][0]:
             self.sql(PURGED_INDEX)
             self.hookonce("find", "nothing")

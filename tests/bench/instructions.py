@@ -102,7 +102,7 @@ def record(build, server):
     """Creates the databases "recorded" and "replayed", and runs a session in the first."""
     hook.psql(server, "DROP DATABASE IF EXISTS recorded WITH (FORCE); DROP DATABASE IF EXISTS replayed; CREATE DATABASE replayed")
     subprocess.run([build + "/hookonce", "migrate", "--database", server + " dbname=replayed"], check=True, stdout=subprocess.DEVNULL)
-    hook.psql(server + " dbname=replayed", "\\i '%s/bound.sql'" % HERE)
+    hook.psql(server + " dbname=replayed", hook.include(HERE, "bound.sql"))
     hook.psql(server, "CREATE DATABASE recorded TEMPLATE replayed")
     with tempfile.TemporaryDirectory() as directory, tempfile.NamedTemporaryFile("w") as conf:
         recorder = Recorder(re.search(r"host=(\S+)", server)[1], directory)

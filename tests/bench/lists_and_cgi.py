@@ -77,7 +77,7 @@ def serve(stack, server, build):
     """Returns the port of a lighttpd for the build."""
     db = hook.Database(migrate=False, server=server)
     subprocess.run([build + "/hookonce", "migrate", "--database", db.url], check=True, stdout=subprocess.DEVNULL)
-    hook.psql(db.url, "\\i '%s/bound.sql'\n%s" % (HERE, EMPTY_HANDLER))
+    hook.psql(db.url, hook.include(HERE, "bound.sql") + EMPTY_HANDLER)
     directory, port = stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)), hook.free_port()
     for name, text in ("conf", CONF % (db.url, hook.SECRET)), ("web", WEB.format(port=port, directory=directory, program=build + "/hookonce.fcgi")):
         with open(os.open(directory + "/" + name, os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:

@@ -220,6 +220,11 @@ def psql(url, text):
     return [tuple(line.split("\x1f")) for line in run.stdout.splitlines()]
 
 
+def include(*path):
+    """Returns psql's command that runs a file, as a whole line. A relative path begins at the checkout."""
+    return "\\i '%s'\n" % os.path.join(ROOT, *path).replace("'", "''")
+
+
 class Answer:
     """What came back: .status, .headers (lower case), .body (bytes), .log (text)."""
 

@@ -2,7 +2,7 @@
 # Runs the README's two commands, make run and make test, on Debian's releases: as a user with sudo, and as root.
 # Each run gets a fresh root directory that has only make and sudo, so the commands must install all that they need.
 #   tests/tools/debian.sh [RELEASE...]     by default: bookworm trixie testing
-# SUITES narrows the tests, as for make test. Nothing is left of a root, and each run ends after 45 minutes.
+# Nothing is left of a root, and each run ends after 45 minutes.
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -10,10 +10,15 @@ cd "$(dirname "$0")/../.."
 other_server="PGHOST=/proc/nowhere PGPORT=1 PGUSER=nobody PGDATABASE=none PGDATA=/proc/nowhere PGSERVICE=none
     PGOPTIONS=--no_such_setting=1 PGCONNECT_TIMEOUT=never"
 
+# The root uses this system's mirror, so it needs the same proxy, and the same rules for the age of an index.
+apt_settings() {
+    [ -z "${http_proxy:-}" ] || echo "Acquire::http::Proxy \"$http_proxy\";"
+    apt-config dump | grep -Ei '^Acquire( |::Check-|::http)'
+}
+
 create_root() {
-    # The root uses this system's mirror, so it needs the same proxy, and the same rules for the age of an index.
     mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include="make sudo passwd" \
-        --aptopt="$(apt-config dump | grep -Ei '^Acquire( |::Check-|::http)')" "$release" "$root" "$(tests/tools/mirror.sh)"
+        --aptopt="$(apt_settings)" "$release" "$root" "$(tests/tools/mirror.sh)"
     mount --bind "$root" "$root" # the tests' own mount namespaces need / to be a mount point
     mount -t proc proc "$root/proc"
     mount --rbind /dev "$root/dev"
@@ -34,7 +39,7 @@ copy_source() {
 # Runs a command in the source's directory, with the environment of the user's login.
 within() {
     chroot "$root" setpriv --reuid "$user" --regid "$user" --init-groups env -i --chdir="$checkout" \
-        LANG=C.UTF-8 HOME="$home" PATH="$path" CI="${CI:-}" SUITES="${SUITES:-}" $other_server "$@"
+        LANG=C.UTF-8 HOME="$home" PATH="$path" CI="${CI:-}" $other_server "$@"
 }
 
 # Ends the demo as Ctrl-C does, with a signal to its process group. make then fails, so the last message is the verdict.
@@ -53,7 +58,8 @@ run_demo() {
     }
 }
 
-# .ci/run has these for this system's release. The checks are those whose verdict depends on the version of their tool.
+# Runs the long tests, and the style checks whose verdict depends on the version of their tool. For this system's own
+# release, .ci/run does that.
 check_other_stable_release() {
     [ "$release" != testing ] && ! grep -qsx "VERSION_CODENAME=$release" /etc/os-release || return 0
     within make test-long
@@ -73,7 +79,7 @@ if [ "${1:-}" = --inside ]; then
     root) home=/root path=/usr/sbin:/usr/bin:/sbin:/bin ;;
     *) home=/home/$user path=/usr/bin:/bin ;;
     esac
-    checkout="$home/My Downloads/hookonce"
+    checkout="$home/Zoë's Downloads/hookonce"
     create_root
     copy_source
     run_demo

@@ -6,6 +6,7 @@ import os
 import pty
 import pwd
 import re
+import shlex
 import shutil
 import struct
 import subprocess
@@ -226,7 +227,7 @@ class Completion(unittest.TestCase):
     def complete(self, *words):
         """What bash offers for the last word."""
         line = "source <(%s completion); COMP_WORDS=(hookonce %s); COMP_CWORD=%d; _hookonce; printf '%%s\\n' \"${COMPREPLY[@]}\"" % (
-            hook.OPERATOR, " ".join("'%s'" % word for word in words), len(words))
+            shlex.quote(hook.OPERATOR), " ".join("'%s'" % word for word in words), len(words))
         run = subprocess.run(["bash", "-eu", "-c", line], env=hook.environment(PATH=hook.BUILD + ":" + os.environ["PATH"], HOOKONCE_CONF=self.conf.name),
                              capture_output=True, text=True)
         self.assertEqual(run.stderr, "")

@@ -86,7 +86,7 @@ class Case(cli_case.HandsCase):
 
     def purge_role(self):
         env, name = self.role()
-        hook.psql(self.db.url, "\\set purge %s\n\\i '%s/db/roles.sql'" % (name, hook.ROOT))
+        hook.psql(self.db.url, "\\set purge %s\n" % name + hook.include("db/roles.sql"))
         return env["DATABASE_URL"]
 
     def assertGone(self, *addresses):
@@ -251,7 +251,7 @@ class Erasing(Case):
         self.db = hook.Database(migrate=False)
         self.addCleanup(self.db.close)
         for path in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[:12]:
-            hook.psql(self.db.url, "BEGIN;\n\\i '%s'\nCOMMIT" % path)
+            hook.psql(self.db.url, "BEGIN;\n%sCOMMIT" % hook.include(path))
         self.receipt("e", {"to": KIM})
         self.message("webhook:e:a", {"a": 1}, published_at=None)
         self.ok("migrate")

@@ -193,9 +193,10 @@ class Services(unittest.TestCase):
     def test_units(self):
         """systemd knows every line of them."""
         with tempfile.TemporaryDirectory() as d:
+            os.symlink(hook.BUILD, d + "/bin")  # systemd rejects some characters that a checkout's path may have
             for name in UNITS:
                 text = source(SYSTEMD, name)
-                text = re.sub(r"(?<=^ExecStart=)/usr/local/(?:lib/hookonce|bin)(\S+)", r'"%s\1"' % hook.BUILD, text, flags=re.M)
+                text = re.sub(r"(?<=^ExecStart=)/usr/local/(?:lib/hookonce|bin)", d + "/bin", text, flags=re.M)
                 with open(os.path.join(d, name), "w") as f:
                     f.write(text)
             units = [os.path.join(d, u.replace("@", "@%d" % n)) for u in UNITS for n in ((1, 2) if "@" in u else (0,))]

@@ -137,7 +137,7 @@ class Recovered(health_case.Case):
         self.fail_forward(1)
         role = self.db.name + "_monitor"
         self.db.sql("CREATE ROLE %s LOGIN" % role)
-        hook.psql(self.db.url, "\\set monitor %s\n\\i '%s/../db/roles.sql'" % (role, hook.TESTS))
+        hook.psql(self.db.url, "\\set monitor %s\n" % role + hook.include("db/roles.sql"))
         database = ["--database", "%s user=%s" % (self.db.url, role)]
         self.assertEqual([row[1] for row in self.events(*database).values()], [None, None])
         self.assertIn("permission denied", self.hookonce("list", "--failed", *database, code=None).stderr)

@@ -4,6 +4,7 @@ import hashlib
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import tempfile
 import unittest
@@ -65,7 +66,7 @@ class RealLengths(Program):
 
     @hook.long
     def test_show_leaves_the_timeline_on_the_screen(self):
-        lines = subprocess.check_output(["script", "-qec", "'%s' show %s" % (hook.OPERATOR, IDS[CHECKOUT]), "/dev/null"], env=self.env, text=True,
+        lines = subprocess.check_output(["script", "-qec", shlex.join([hook.OPERATOR, "show", IDS[CHECKOUT]]), "/dev/null"], env=self.env, text=True,
                                         stdin=subprocess.DEVNULL).splitlines()
         self.assertRegex("\n".join(lines[-23:]), r"(?s)state +processed.*timeline.*delivered to the application")
         self.assertCountEqual(lines, self.hookonce("show", IDS[CHECKOUT]).stdout.splitlines())

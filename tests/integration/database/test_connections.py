@@ -482,7 +482,8 @@ class Pooler(hook.Case):
 
     def test_left_by_another_program(self):
         """Another program left its search_path in the only session: deliveries go on, migrate finds the inbox,
-        and that program has its own again. It stays connected, because PgBouncer 1.26 keeps a search_path for each client."""
+        and that program has its own again. PgBouncer 1.26 keeps a search_path for each client, so only earlier
+        versions pass it on to hookonce."""
         url = self.env["DATABASE_URL"]
         other = postgres.Connection(url)
         other.run("SET search_path = pg_temp")

@@ -1,6 +1,7 @@
 """hookonce beside an application's tables: the schema that setup and the dashboard choose, and the guide's commands."""
 import os
 import pathlib
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -124,7 +125,7 @@ class Dashboard(Shop, dashboard_case.Program):
 class Guide(Shop):
     def run_block(self, guide, heading, user):
         commands = guides.blocks(guide, heading)[0].replace("app=shop", "app=" + self.app).replace("-d billing", '-d "$URL"')
-        commands = commands.replace("sudo -u postgres ", "").replace("/usr/local/share/doc/hookonce", hook.ROOT)
+        commands = commands.replace("sudo -u postgres ", "").replace("/usr/local/share/doc/hookonce", shlex.quote(hook.ROOT))
         with tempfile.TemporaryDirectory() as directory:
             subprocess.run(["sh", "-ec", commands], cwd=directory, check=True,
                            env={**os.environ, "URL": self.db.url.replace("user=postgres", "user=" + user)})

@@ -7,6 +7,7 @@ import itertools
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -249,7 +250,7 @@ class UnusableHome(unittest.TestCase):
         self.assertRegex(said, '^hookonce: this job cannot work in a chroot.*\n.*"If cron can only request a URL".*\n$')
 
     def test_noexec(self) -> None:
-        check = "cp %s/hookonce-check.php .; php hookonce-check.php" % servers.CONF
+        check = "cp %s/hookonce-check.php .; php hookonce-check.php" % shlex.quote(servers.CONF)
         self.assertRegex(self.run_in_home("noexec", "sh hookonce/cron"), "^hookonce: bin/hookonce does not run. Your home directory is mounted noexec")
         self.assertRegex(self.run_in_home("noexec", check), "(?s)no +Home +it is mounted noexec.*cannot run hookonce")
         self.assertRegex(self.run_in_home("exec", check), "yes +Home")

@@ -3,6 +3,7 @@ test_boot_sysvinit.py starts the services and reboots."""
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 
 import guides
@@ -82,7 +83,7 @@ class Setup(Server):
         self.assertIn("sudo apt install multiwatch cron\n", self.set_up("--start", code=2))
         self.assertEqual(self.host.run("find /etc -name 'hookonce*'"), "")
         self.assertIn("\n   sudo apt install multiwatch cron\n", self.set_up())
-        self.assertIn("install the package multiwatch", self.host.run("sh %s/spawn-fcgi.sh" % servers.CONF, code=1))
+        self.assertIn("install the package multiwatch", self.host.run("sh %s/spawn-fcgi.sh" % shlex.quote(servers.CONF), code=1))
 
 
 class Cron(Server):

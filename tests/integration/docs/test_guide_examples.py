@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import tempfile
 import time
@@ -78,7 +79,7 @@ class Tasks(GuideCase):
         super().setUp()
         self.env, self.user = self.role()
         self.env["COLUMNS"] = "110"  # the width of the tables in the guides
-        self.shell("psql -qX -d '%s' -v role=%s -v purge=%s -f '%s/db/roles.sql'" % (self.db.url, self.user, self.user, hook.ROOT))
+        self.shell("psql -qX -d '%s' -v role=%s -v purge=%s -f %s/db/roles.sql" % (self.db.url, self.user, self.user, shlex.quote(hook.ROOT)))
         self.dir = self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))  # a spool must not be on tmpfs
 
     def write(self, name, text):

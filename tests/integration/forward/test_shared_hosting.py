@@ -21,7 +21,7 @@ class SharedHosting(hook.Case):
     def host(self, top=""):
         (own_env, own), (app_env, app) = self.role(), self.role()
         self.grant(own)
-        hook.psql(self.db.url, "\\set app %s\n\\i '%s/db/roles.sql'\n%s GRANT INSERT ON orders TO :app" % (app, hook.ROOT, example_apps.TABLE))
+        hook.psql(self.db.url, "\\set app %s\n%s%s GRANT INSERT ON orders TO :app" % (app, hook.include("db/roles.sql"), example_apps.TABLE))
         self.example = example_apps.Application(example_apps.php, app_env["DATABASE_URL"])
         self.addCleanup(self.example.kill)
         self.via = self.web = web = servers.shared_host("cgi")

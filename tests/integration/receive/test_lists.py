@@ -197,7 +197,7 @@ class Lists(scheme_case.ListCase):
 
     def test_responder_role(self):
         env, role = self.role()
-        hook.psql(self.db.url, "\\set responder %s\n\\i '%s/db/roles.sql'\nGRANT ALL ON effects, effects_n_seq TO %s" % (role, hook.ROOT, role))
+        hook.psql(self.db.url, "\\set responder %s\n%sGRANT ALL ON effects, effects_n_seq TO %s" % (role, hook.include("db/roles.sql"), role))
         r = self.begin(url=env["DATABASE_URL"])
         self.assertAnswer(self.post(r, events(range(3)) + events([0], "other")), 200, "processed")
         self.assertEqual(self.applied(), [0, 1, 2])

@@ -125,7 +125,7 @@ class Replay(Case):
         self.fill(*ids)
         shutil.copy(self.files()[0], self.files()[-1] + "0")
         env, role = self.role()
-        hook.psql(self.db.url, "\\set responder %s\n\\i '%s/db/roles.sql'" % (role, hook.ROOT))
+        hook.psql(self.db.url, "\\set responder %s\n" % role + hook.include("db/roles.sql"))
         self.configure(env["DATABASE_URL"])
         self.age("outage", 10)
         self.assertAnswer(self.responder().request(*push("live")), 200, "processed")
@@ -255,7 +255,7 @@ class Replay(Case):
         old = hook.Database(migrate=False)
         self.addCleanup(old.close)
         for name in sorted(os.listdir(hook.ROOT + "/db/migrations"))[:12]:
-            hook.psql(old.url, "BEGIN;\n\\i '%s/db/migrations/%s'\nCOMMIT" % (hook.ROOT, name))
+            hook.psql(old.url, "BEGIN;\n%sCOMMIT" % hook.include("db/migrations", name))
         healthz = hook.variables(method="GET", path="/healthz")
         self.configure(old.url, "healthz = on", stripe="")
         self.assertAnswer(hook.cgi(self.env, healthz, b""), 503, "schema_too_old")

@@ -198,7 +198,7 @@ class Variants(Endpoint):
         env = {}
         for kind in ("responder", "role", "purge"):
             env[kind], name = self.role()
-            hook.psql(self.db.url, "\\set %s %s\n\\i '%s/db/roles.sql'" % (kind, name, hook.ROOT))
+            hook.psql(self.db.url, "\\set %s %s\n" % (kind, name) + hook.include("db/roles.sql"))
         for note in ("first", "second", "second", "third"):
             self.post(order(note), env=env["responder"])
         self.assertIn("processed", self.cli("variants", "apply", "1", "--yes", env=env["role"]))

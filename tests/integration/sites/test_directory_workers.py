@@ -97,8 +97,9 @@ class Workers(Directory):
     @unittest.skipUnless(shutil.which("systemd-analyze"), "no systemd-analyze here")
     def test_systemd_drop_in(self):
         units = ["%s/hookonce-%s.service" % (self.top, name) for name in ("worker", "dispatch", "drain", "purge", "check")]
+        os.symlink(hook.BUILD, self.top + "/bin")  # systemd rejects some characters that a checkout's path may have
         for unit in units:
-            write(unit, read(CONF + "/" + os.path.basename(unit)).replace("/usr/local/bin/hookonce", '"%s"' % hook.OPERATOR), 0o644)
+            write(unit, read(CONF + "/" + os.path.basename(unit)).replace("/usr/local/bin", self.top + "/bin"), 0o644)
             os.mkdir(unit + ".d")
             shutil.copy(CONF + "/hookonce-sites.conf", unit + ".d")
         run = subprocess.run(["systemd-analyze", "verify", "--man=no", "--recursive-errors=no", *units], capture_output=True, text=True)

@@ -53,6 +53,6 @@ class LargeInbox(hook.Case):
         self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, published_at)"
                     " SELECT 'A', n, 'T', jsonb_build_object('text', repeat(md5(n::text), 30)), now() FROM generate_series(1, 10000) AS n")
         with servers.Lock(self.db, "LOCK outbox IN SHARE UPDATE EXCLUSIVE MODE"):  # as a vacuum does
-            hook.psql(self.db.url, "SET lock_timeout = '1s';\n\\i '%s/db/migrations/050_exemptions.sql'" % hook.ROOT)
+            hook.psql(self.db.url, "SET lock_timeout = '1s';\n" + hook.include("db/migrations/050_exemptions.sql"))
         self.hookonce("migrate")
         self.assertEqual(self.db.count("pg_indexes", "indexname = 'hookonce_outbox_unsent'"), 0)

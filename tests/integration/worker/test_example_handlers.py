@@ -936,7 +936,7 @@ class Mail(Example):
         os.chmod(program, 0o755)
         with open(conf, "w") as f:
             f.write("database = %s\n[endpoint b]\npath = /b\nprovider = stripe\nsecret = x\n[sink mail]\ntype = exec\n"
-                    "command = SENDMAIL=%s '%s'\nevent_type = OrderPaid\n" % (self.db.url, program, os.path.join(FOLDER, self.example)))
+                    "command = SENDMAIL=%s %s\nevent_type = OrderPaid\n" % (self.db.url, program, shlex.quote(os.path.join(FOLDER, self.example))))
         os.chmod(conf, 0o600)
         for up in False, True:
             if up:
