@@ -559,6 +559,14 @@ def wait_for(test, seconds=10, what="it"):
     raise AssertionError("waited %s s in vain for %s" % (seconds, what))
 
 
+def wait_for_socket(path, seconds=10):
+    """Waits until a server listens on the Unix socket. Its file exists a moment earlier, when a connection is still refused."""
+    def listens():
+        with socket.socket(socket.AF_UNIX) as probe:
+            return probe.connect_ex(str(path)) == 0
+    wait_for(listens, seconds, "a listener on %s" % path)
+
+
 def cluster(verb, folder=SERVER, *more, env=None):
     """What cluster.sh does: restart, stop, start or kill the private cluster, or another one."""
     subprocess.run([os.path.join(TESTS, "tools/cluster.sh"), verb, folder, *more], env=env, check=True,

@@ -411,7 +411,7 @@ class Served(hook.Case):
         """Starts the page under a user of its own, as page-nginx.conf says."""
         script = web.write("/etc/spawn-fcgi.sh", web.own(web.shipped("spawn-fcgi.sh")))
         web.spawner = web.run(["sh", script, "dashboard"], env={"HOOKONCE_USER": "nobody", "HOOKONCE_GROUP": "www-data"})
-        hook.wait_for(lambda: os.path.exists(web.path("/run/hookonce/page.sock")), 20, "spawn-fcgi")
+        hook.wait_for_socket(web.path("/run/hookonce/page.sock"), 20)
 
     def test_nginx(self):
         web = self.web("nginx", "page-nginx.conf")

@@ -144,7 +144,7 @@ class Servers(hook.Case):
         web.write("/var/www/html/hookonce.php", web.shipped("hookonce.php"))
         pool = "[global]\nerror_log = /var/log/fpm\n[www]\nuser = www-data\nlisten = /run/fpm.sock\nlisten.owner = www-data\npm = static\npm.max_children = 1\n"
         web.spawner = web.run([glob.glob("/usr/sbin/php-fpm*")[0], "-F", "-y", web.write("/etc/fpm.conf", web.own(pool))])
-        hook.wait_for(lambda: os.path.exists(web.path("/run/fpm.sock")), what="PHP-FPM")
+        hook.wait_for_socket(web.path("/run/fpm.sock"))
         readable = {kind: body for kind, body in {**DOCUMENTS, **TEXTS}.items() if kind != MULTIPART}
         self.check(readable, [False])
         self.assertEqual(self.post(b"", FORM, False), "ignored")

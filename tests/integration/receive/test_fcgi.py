@@ -540,15 +540,17 @@ class Cost(hook.Case):
 
     def cost(self, r, body, secret=hook.SECRET):
         """Flights and transactions of 20 deliveries, of a time in which the responder did not write down
-        what it had counted."""
+        what it had counted. On a busy machine, that write can also time out, and then only shows as a rollback."""
         state = "SELECT (SELECT max(seen_at) FROM webhook_responders), (SELECT sum(answers) FROM webhook_answers)"
-        while True:
+        rollbacks = "SELECT FROM generate_series(%d, %d::bigint) AS id WHERE txid_status(id) = 'aborted'"
+
+        def undisturbed():
             written, before = self.db.sql(state), int(self.db.one("SELECT txid_current()"))
             flights = self.flights(r, body, 20, secret)
-            transactions = int(self.db.one("SELECT txid_current()")) - before - 1
+            after = int(self.db.one("SELECT txid_current()"))
             hook.wait_for(lambda: not self.db.sql("SELECT 1 FROM pg_stat_activity WHERE backend_xid IS NOT NULL"), what="the commit of the counts")
-            if self.db.sql(state) == written:
-                return flights, transactions
+            return self.db.sql(state) == written and not self.db.sql(rollbacks % (before, after)) and (flights, after - before - 1)
+        return hook.wait_for(undisturbed, 60, "20 deliveries without a write of the counts")
 
     @hook.looks_inside
     @hook.long
@@ -575,3 +577,4 @@ class Cost(hook.Case):
                 self.assertEqual(self.cost(r, new), (20, 20))
                 self.assertEqual(self.cost(r, again), (20, 20))
                 self.assertEqual(self.cost(r, again, "whsec_forged"), (0, 0))
+                r.stop()  # its heartbeats would count as the next responder's transactions

@@ -28,7 +28,7 @@ class Pooler:
         who = ["-u", "postgres"] if os.getuid() == 0 else []
         self.process = subprocess.Popen([PROGRAM, "-q", *who, self.dir + "/ini"],
                                         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        hook.wait_for(lambda: os.path.exists(self.dir + "/.s.PGSQL.6999"))
+        hook.wait_for_socket(self.dir + "/.s.PGSQL.6999")
 
     def configure(self, server, pool=1, more=""):
         with open(self.dir + "/ini", "w") as f:
