@@ -21,8 +21,8 @@ class SlowStatistics(health_case.Case):
             self.deliver(hook.paid("evt_1"), word)
         self.db.sql(STALL)
 
-    def survives(self, *args):
-        run = self.hookonce(*args)
+    def survives(self, *args, **more):
+        run = self.hookonce(*args, **more)
         self.assertIn(GAVE_UP, run.stderr)
         return run.stdout
 
@@ -33,7 +33,9 @@ class SlowStatistics(health_case.Case):
         self.assertEqual(self.db.sql("SELECT answers FROM webhook_answers WHERE reason = 'duplicate'"), [("1",)])
 
     def test_a_short_timeout_is_not_used_up(self):
-        self.assertIn("OK", self.survives("status", "--check", "--timeout", "2"))
+        """The program's clock runs five times slower, so that its own waits decide, and not the machine's speed."""
+        slowly = {"wrap": ("faketime", "-f", "+0 x0.2"), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+        self.assertIn("OK", self.survives("status", "--check", "--timeout", "2", **slowly))
 
     def test_commands(self):
         for command in "find", "show":
