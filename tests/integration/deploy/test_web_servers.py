@@ -202,11 +202,12 @@ class Served:
                 self.expect(self.send(body, path=self.path + "?" + query), 200, "processed")
 
     def test_headers(self):
-        """A client's header cannot name another configuration."""
-        _, body = self.event()
-        answer = self.send(body, headers={"HOOKONCE-CONF": "/x", "HOOKONCE_CONF": "/x", "Proxy": "x",
-                                          "DATABASE-URL": "x"})
-        self.expect(answer, 200, "processed")
+        """A client's header cannot name another configuration. Each spelling gets its own request, because
+        lighttpd 1.4.83 and later reject two headers that would become one variable."""
+        for name in "HOOKONCE-CONF", "HOOKONCE_CONF":
+            with self.subTest(name):
+                _, body = self.event()
+                self.expect(self.send(body, headers={name: "/x", "Proxy": "x", "DATABASE-URL": "x"}), 200, "processed")
 
     def test_empty_and_binary_bodies(self):
         """They arrive exactly, with or without a Content-Type."""
