@@ -10,13 +10,14 @@ MANDIR ?= $(PREFIX)/share/man
 UNITDIR ?= $(PREFIX)/lib/systemd/system
 SYSUSERSDIR ?= $(PREFIX)/lib/sysusers.d
 
-# Build variables: CC, OPT, WERROR= (to accept a newer compiler's warnings), B; and CPPFLAGS,
-# CFLAGS and LDFLAGS, which are appended to the defaults.
+# Build variables: CC, OPT, B, V=1 (to print the commands); and CPPFLAGS, CFLAGS and LDFLAGS, which are
+# appended to the defaults.
 ifeq ($(origin CC),default)
 CC = gcc
 endif
 OPT = -O2 -g
-WERROR = -Werror
+# A newer compiler's or library's warning must not stop a user's build, so only .ci/run and make lint set this to -Werror.
+WERROR ?=
 B = build
 WARN = -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes $(WERROR) $(CC_WARN)
 # Table rows omit optional members after a designated one, which only clang reports.
@@ -37,7 +38,7 @@ JSON_LIBS = $(call ask,JSON_LIBS,--libs json-c)
 CRYPTO_LIBS = $(call ask,CRYPTO_LIBS,--libs libcrypto)
 FCGI_LIBS = -lfcgi
 
-ALL_CPPFLAGS = -Iinclude -Isrc -I$(B) -D_DEFAULT_SOURCE -DOPENSSL_NO_DEPRECATED $(CPPFLAGS)
+ALL_CPPFLAGS = -Iinclude -Isrc -I$(B) -D_DEFAULT_SOURCE $(CPPFLAGS)
 ALL_CFLAGS = -std=c11 $(OPT) $(WARN) $(HARDEN) $(SAN) $(CFLAGS)
 ALL_LDFLAGS = $(HARDEN_LD) $(SAN) $(LDFLAGS)
 HOSTING_LIBS = -l:libjson-c.a $(CRYPTO_LIBS)
@@ -70,10 +71,21 @@ PACKAGES = $(BUILD_PACKAGES) ca-certificates postgresql lighttpd sqlite3
 INIT_PACKAGES = spawn-fcgi multiwatch cron
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper fakeroot lintian
 
+# $(call show,STEP) begins a recipe's line. It prints a short line instead of the command, and nothing under make -s.
+VERBOSE = $(filter 1,$(V))
+SILENT := $(findstring s,$(firstword -$(MAKEFLAGS)))
+QUIET = $(if $(VERBOSE),,@)
+show = $(QUIET)$(if $(VERBOSE)$(SILENT),,$(info $(1) $@))
+COMPILE = $(call show,compile)$(CC)
+LINK = $(call show,link)$(CC)
+
 # Targets that first install packages then build on every core, unless -j says otherwise.
-SUBMAKE = $(MAKE) --no-print-directory -s $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
+SUBMAKE = $(MAKE) --no-print-directory $(if $(VERBOSE),,-s) $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
 
 OBJ = $(patsubst %,$(B)/%.o,$(1))
+
+# make splits a path at its spaces, and a recipe would then write or delete elsewhere.
+refuse_space = $(foreach name,$(1),$(if $(word 2,$($(name))),$(error make $@ needs a path without spaces, but $(name) is "$($(name))")))
 
 .PHONY: all run hosting dist install uninstall deb release deps clean help
 .DELETE_ON_ERROR:
@@ -86,35 +98,34 @@ all: $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi ## build the progra
 
 # The front must work as a single file, so it gets a copy of the code with which hookonce.php starts a program.
 $(B)/hookonce-front.php: httpd-conf/packaging/front.in.php httpd-conf/hookonce.php | $(B)
-	{ sed '/@PROGRAMS@/d' $<; sed -n '/--- Starting a program/,/--- Serving the request/p' httpd-conf/hookonce.php | head -n -2; } > $@
+	$(call show,generate){ sed '/@PROGRAMS@/d' $<; sed -n '/--- Starting a program/,/--- Serving the request/p' httpd-conf/hookonce.php | head -n -2; } > $@
 
 $(B)/hookonce.fcgi: $(B)/main/fcgi.o $(B)/hookonce.a
-	$(CC) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS)
+	$(LINK) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS)
 
 $(B)/hookonce: $(B)/main/cli.o $(B)/hookonce.a
-	$(CC) $(ALL_LDFLAGS) -o $@ $^ $(LIBS)
+	$(LINK) $(ALL_LDFLAGS) -o $@ $^ $(LIBS)
 
 $(B)/hookonce-page.cgi: $(B)/main/dashboard.o $(B)/hookonce.a
-	$(CC) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS)
+	$(LINK) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS)
 
 $(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) $(STATEMENTS) migrations presets samples)
-	rm -f $@
-	ar rcsT $@ $^
+	$(call show,archive)rm -f $@ && ar rcsT $@ $^
 
 $(call OBJ,$(EMBEDDED)): $(B)/%.o: src/% src/common/embed.awk Makefile
 	@mkdir -p $(@D)
-	awk -f src/common/embed.awk $< > $(@:.o=.c)
-	$(CC) $(ALL_CFLAGS) -c -o $@ $(@:.o=.c)
+	$(QUIET)awk -f src/common/embed.awk $< > $(@:.o=.c)
+	$(COMPILE) $(ALL_CFLAGS) -c -o $@ $(@:.o=.c)
 
 $(B)/%.sql.c $(B)/%.sql.h: src/%.sql src/postgres/statements.awk
 	@mkdir -p $(@D)
-	@awk -f src/postgres/statements.awk -v out=$(B) $<
+	$(QUIET)awk -f src/postgres/statements.awk -v out=$(B) $<
 
 $(call OBJ,$(STATEMENTS)): %.o: %.c Makefile
-	$(CC) -Iinclude $(ALL_CFLAGS) -c -o $@ $<
+	$(COMPILE) -Iinclude $(ALL_CFLAGS) -c -o $@ $<
 
 $(B)/sql_parts.h: src/postgres/statements.awk $(STATEMENTS:%=src/%) | $(B)
-	@awk -v table=$@ -f $^
+	$(QUIET)awk -v table=$@ -f $^
 
 # Before the first compilation, nothing says which of these headers a file includes.
 $(call OBJ,$(MAINS) $(MODULES) migrations presets samples): | $(SQL_HEADERS)
@@ -127,20 +138,20 @@ $(B)/inbox/handler_%.o: ALL_CPPFLAGS += $(PARTS:%=-iquote include/%)
 
 $(B)/%.o: src/%.c Makefile
 	@mkdir -p $(@D)
-	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
+	$(COMPILE) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
 $(B)/presets.c: src/conf/preset_table.awk src/conf/presets $(PRESETS) include/conf/preset.h | $(B)
-	@awk -f $< $(PRESETS) > $@
+	$(QUIET)awk -f $< $(PRESETS) > $@
 
 $(B)/samples.c: src/command/send/sample_table.awk src/command/send/samples $(SAMPLES) src/command/send/sample.h | $(B)
-	@awk -f $< $(SAMPLES) > $@
+	$(QUIET)awk -f $< $(SAMPLES) > $@
 
 $(B)/migrations.o $(B)/presets.o $(B)/samples.o: %.o: %.c
-	$(CC) $(ALL_CPPFLAGS) -iquote src $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -c -o $@ $<
+	$(COMPILE) $(ALL_CPPFLAGS) -iquote src $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -c -o $@ $<
 
 # The migrations as C strings.
 $(B)/migrations.c: $(MIGRATIONS) Makefile | $(B)
-	{ echo '#include "admin/schema.h"'; echo 'const struct migration migrations[] = {'; \
+	$(QUIET){ echo '#include "admin/schema.h"'; echo 'const struct migration migrations[] = {'; \
 	for f in $(MIGRATIONS); do n=$${f##*/}; \
 		echo "    {1$${n%%_*} - 1000, \"$$n\","; $(C_STRING) $$f; echo "    },"; done; \
 	echo '};'; echo 'const size_t migrations_count = ARRAY_LEN(migrations);'; } > $@
@@ -161,7 +172,7 @@ clean: ## remove the build directories
 	rm -rf build build-*
 
 $(B):
-	mkdir -p $(B)
+	@mkdir -p $(B)
 
 # The rules of a .sql file that no longer exists are left out: they would try to make its header again.
 -include $(filter-out %.sql.d,$(wildcard $(B)/*.d $(B)/*/*.d $(B)/*/*/*.d)) $(wildcard $(STATEMENTS:%=$(B)/%.d))
@@ -171,13 +182,13 @@ $(B):
 # Links libfcgi and json-c statically, because shared hosts often lack them.
 hosting: all ## build for a host that has libcrypto and libpq, in build/hosting
 	@mkdir -p $(B)/hosting
-	$(CC) $(ALL_LDFLAGS) -o $(B)/hosting/hookonce.fcgi $(B)/main/fcgi.o $(B)/hookonce.a -l:libfcgi.a $(HOSTING_LIBS)
-	$(CC) $(ALL_LDFLAGS) -o $(B)/hosting/hookonce $(B)/main/cli.o $(B)/hookonce.a $(HOSTING_LIBS)
-	$(CC) $(ALL_LDFLAGS) -o $(B)/hosting/hookonce-page.cgi $(B)/main/dashboard.o $(B)/hookonce.a -l:libfcgi.a $(HOSTING_LIBS)
+	$(LINK) $(ALL_LDFLAGS) -o $(B)/hosting/hookonce.fcgi $(B)/main/fcgi.o $(B)/hookonce.a -l:libfcgi.a $(HOSTING_LIBS)
+	$(LINK) $(ALL_LDFLAGS) -o $(B)/hosting/hookonce $(B)/main/cli.o $(B)/hookonce.a $(HOSTING_LIBS)
+	$(LINK) $(ALL_LDFLAGS) -o $(B)/hosting/hookonce-page.cgi $(B)/main/dashboard.o $(B)/hookonce.a -l:libfcgi.a $(HOSTING_LIBS)
 
 # The archives' programs link against an older C library, and all others statically. In $(TARBALL), root.sh builds
 # the sysroot, the C files adapt its libraries to the hosts, and pack.sh says which files go where.
-# -Os keeps an archive under the usual upload limit, 8 MiB. ARCHS=x86_64 builds only that architecture.
+# -Os keeps each program under the usual upload limit, 8 MiB. ARCHS=x86_64 builds only that architecture.
 # DIST_ALSO names further programs to link in the same way, for a benchmark.
 ARCHS = x86_64 aarch64
 TARBALL = httpd-conf/packaging/tarball
@@ -186,6 +197,7 @@ WRAPPED = X509_STORE_load_file X509_STORE_load_file_ex SSL_new scram_SaltedPassw
 CROSS_COMPILERS = $(subst _,-,$(patsubst %,gcc-%-linux-gnu,$(filter-out $(shell uname -m),$(ARCHS))))
 
 dist: sdk ## build self-contained archives for x86-64 and arm64 Linux with glibc 2.17 or later
+	$(call refuse_space,DIST)
 	@tests/packages.sh $(BUILD_PACKAGES) $(CROSS_COMPILERS) make dpkg-dev debian-archive-keyring mandoc libdeflate-tools
 	@+set -e; for arch in $(ARCHS); do dir=$(DIST)/$$arch; \
 		$(TARBALL)/root.sh $$dir/inside $$arch; \
@@ -198,7 +210,7 @@ $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi: $(SHIMS:%=$(B)/shims/%.
 
 $(B)/shims/%.o: $(TARBALL)/%.c Makefile
 	@mkdir -p $(@D)
-	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
+	$(COMPILE) $(ALL_CPPFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
 deb: ## build a Debian package, in build/deb
 	@tests/packages.sh $(DEB_PACKAGES)
@@ -250,31 +262,37 @@ REAL_NAMES = sed -f httpd-conf/packaging/guide-links.sed \
 
 # Bash completion, generated from the command table.
 $(B)/hookonce.bash: $(B)/hookonce
-	$< completion >$@
+	$(call show,generate)$< completion >$@
 
 # What sudo make had to build goes to the owner of the checkout, who could otherwise neither rebuild nor remove it.
 RESTORE_OWNER = $(if $(filter $(CURDIR)/%,$(abspath $(B))),chown -fhR --from=0 --reference=. $(B) || true)
 
+# DESTDIR as one word for the shell: a package's is below the checkout, whose path may have spaces.
+STAGE = '$(subst ','\'',$(patsubst ~/%,$(HOME)/%,$(DESTDIR)))'
+INSTALL_DIRS = PREFIX FCGIDIR SDKDIR DOCDIR MANDIR UNITDIR SYSUSERSDIR
+
 # Each file is replaced in one step: web servers start the programs meanwhile. Pages that only an earlier release had are removed.
 # Earlier releases' packages stay, because an application's build may name them.
 install: all sdk $(B)/hookonce.bash $(B)/hookonce-front.php ## install under $(DESTDIR)$(PREFIX)
+	$(call refuse_space,$(INSTALL_DIRS))
 	@$(RESTORE_OWNER)
-	@rm -f $(DESTDIR)$(DOCDIR)/guides/*.md $(DESTDIR)$(DOCDIR)/guides/*/*.md
+	@rm -f $(STAGE)$(DOCDIR)/guides/*.md $(STAGE)$(DOCDIR)/guides/*/*.md
 	@set -e; for place in $(PLACES); do \
-		mode=$${place%%:*}; to=$(DESTDIR)$${place##*:}; from=$${place#*:}; from=$${from%:*}; \
-		case $$from in $(B)/*) install -D -m $$mode $$from $$to.new ;; \
-		*) $(REAL_NAMES) $$from | install -D -m $$mode /dev/stdin $$to.new ;; esac; \
-		mv -f $$to.new $$to; done
-	@echo "installed below $(DESTDIR)$(PREFIX); next: sudo hookonce setup, or after an upgrade, $(DOCDIR)/guides/releases/upgrading.md"
+		mode=$${place%%:*}; to=$(STAGE)$${place##*:}; from=$${place#*:}; from=$${from%:*}; \
+		case $$from in $(B)/*) install -D -m $$mode $$from "$$to.new" ;; \
+		*) $(REAL_NAMES) $$from | install -D -m $$mode /dev/stdin "$$to.new" ;; esac; \
+		mv -f "$$to.new" "$$to"; done
+	@echo installed below $(STAGE)"$(PREFIX); next: sudo hookonce setup, or after an upgrade, $(DOCDIR)/guides/releases/upgrading.md"
 
 uninstall: sdk ## remove the installed files (use the same PREFIX)
+	$(call refuse_space,$(INSTALL_DIRS))
 	@$(RESTORE_OWNER)
-	@for place in $(PLACES); do rm -f $(DESTDIR)$${place##*:}; done
-	@rm -f $(DESTDIR)$(SDKDIR)/hookonce-*[0-9].[0-9]*
-	@find $(DESTDIR)$(DOCDIR)/guides $(DESTDIR)$(DOCDIR)/sdk -type d -empty -delete 2>/dev/null || true
+	@for place in $(PLACES); do rm -f $(STAGE)$${place##*:}; done
+	@rm -f $(STAGE)$(SDKDIR)/hookonce-*[0-9].[0-9]*
+	@find $(STAGE)$(DOCDIR)/guides $(STAGE)$(DOCDIR)/sdk -type d -empty -delete 2>/dev/null || true
 	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR) $(FCGIDIR) \
 		$(SDKDIR) $(PREFIX)/share/hookonce; do \
-		rmdir $(DESTDIR)$$folder 2>/dev/null || true; done
+		rmdir $(STAGE)$$folder 2>/dev/null || true; done
 
 deps: ## install the build dependencies, PostgreSQL, a web server if there is none, and spawn-fcgi without systemd
 	@tests/packages.sh $(BUILD_PACKAGES) ca-certificates postgresql httpd $(if $(wildcard /run/systemd/system),,$(INIT_PACKAGES))

@@ -70,11 +70,11 @@ CRITERION_LIBS = $(call ask,CRITERION_LIBS,--libs criterion)
 TEST_OBJ = $(patsubst tests/%.c,$(B)/%.o,$(wildcard tests/unit/*.c tests/unit/*/*.c)) # they mirror the sources
 
 $(B)/tests: $(TEST_OBJ) $(B)/hookonce.a
-	$(CC) $(ALL_LDFLAGS) -o $@ $^ $(LIBS) $(CRITERION_LIBS)
+	$(LINK) $(ALL_LDFLAGS) -o $@ $^ $(LIBS) $(CRITERION_LIBS)
 
 $(B)/unit/%.o: tests/unit/%.c Makefile | $(SQL_HEADERS)
 	@mkdir -p $(@D)
-	$(CC) $(ALL_CPPFLAGS) -Itests/unit $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
+	$(COMPILE) $(ALL_CPPFLAGS) -Itests/unit $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
 faults: $(B)-faults/hookonce.fcgi $(B)-faults/hookonce ## build with fault injection points, in build-faults
 
@@ -84,17 +84,17 @@ FAULT_OBJ := $(patsubst src/%.c,$(B)-faults/%.o,$(shell grep -l postgres/fault.h
 $(B)-faults/hookonce.fcgi: $(B)/main/fcgi.o
 $(B)-faults/hookonce: $(B)/main/cli.o
 $(B)-faults/hookonce.fcgi $(B)-faults/hookonce: $(FAULT_OBJ) $(B)/hookonce.a
-	$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(B)/hookonce.a $(FCGI_LIBS) $(LIBS)
+	$(LINK) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(B)/hookonce.a $(FCGI_LIBS) $(LIBS)
 
 $(FAULT_OBJ): $(B)-faults/%.o: src/%.c Makefile | $(SQL_HEADERS)
 	@mkdir -p $(@D)
-	$(CC) $(ALL_CPPFLAGS) -DHOOKONCE_FAULTS $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
+	$(COMPILE) $(ALL_CPPFLAGS) -DHOOKONCE_FAULTS $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
 -include $(wildcard $(FAULT_OBJ:.o=.d))
 
 # All allocations of a delivery fail, one after the other (tests/integration/receive/test_memory.py).
 $(B)/nomem: tests/tools/nomem.c tests/fuzz/input.c $(B)/hookonce.a
-	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) \
+	$(LINK) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) \
 		-Wl,--wrap=json_tokener_parse_ex -o $@ $^ $(LIBS)
 
 ##@ Test in depth
@@ -141,11 +141,11 @@ coverage: test-deps ## report line coverage of the fuzz corpus
 	@B=build-cov tests/fuzz/run.sh 0
 
 $(B)/fuzz_%: tests/fuzz/%.c tests/fuzz/input.c tests/fuzz/input.h $(B)/hookonce.a
-	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -fsanitize=fuzzer -o $@ \
+	$(LINK) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -fsanitize=fuzzer -o $@ \
 		$(filter %.c %.a,$^) $(FCGI_LIBS) $(LIBS)
 
 $(B)/replay_%: tests/fuzz/%.c tests/fuzz/input.c tests/tools/replay.c tests/fuzz/input.h $(B)/hookonce.a
-	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter %.c %.a,$^) $(FCGI_LIBS) $(LIBS)
+	$(LINK) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter %.c %.a,$^) $(FCGI_LIBS) $(LIBS)
 
 ##@ Test on other systems
 
@@ -158,9 +158,9 @@ debian: ## run the README's commands on a fresh Debian 12, 13 and testing (root)
 	@tests/tools/debian.sh $(DEBIAN)
 
 # One part after the other, also with -j: two test runs would see each other's ports and processes.
-HOST_PARTS = hosts-archive hosts-ubuntu-24.04 hosts-ubuntu-22.04
+HOST_PARTS = hosts-archive hosts-ubuntu-24.04 hosts-ubuntu-22.04 hosts-openssl-4 hosts-musl
 .PHONY: hosts $(HOST_PARTS)
-hosts: ## test the archives on simulated hosts, and the source with Ubuntu's versions (root, micromamba)
+hosts: ## test the archives on simulated hosts, and the source with other libraries (root, micromamba)
 	@+for part in $(HOST_PARTS); do $(SUBMAKE) $$part || exit; done
 
 # HOSTS="Suexec or Arm64" selects classes of test_archive.py.
@@ -171,6 +171,10 @@ hosts-archive: long-deps
 
 hosts-ubuntu-22.04 hosts-ubuntu-24.04: hosts-ubuntu-%: long-deps
 	@+PYTHONPATH=tests/lib python3 -B tests/hosts/ubuntu.py $* $(B)-ubuntu-$*
+
+hosts-openssl-4 hosts-musl: hosts-%: test-deps
+	@tests/packages.sh musl-tools
+	@+PYTHONPATH=tests/lib python3 -B tests/hosts/other_libraries.py $* $(B)-$*
 
 # Installs the last commit, not the working tree.
 test-boot: long-deps ## follow the guides on a clean Debian 13 with systemd and with sysvinit, and reboot it (root)
@@ -198,16 +202,16 @@ bench: long-deps ## run the benchmarks
 	@$(if $(BENCH),,B=$(B) pytest-3 -qs tests/bench/large_messages.py tests/bench/graph_batch.py)
 
 $(B)/load: tests/bench/load.c $(call OBJ,$(addprefix common/,digest encode buf clock random))
-	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(CRYPTO_LIBS)
+	$(LINK) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(CRYPTO_LIBS)
 
 $(B)/delay: tests/bench/delay.c
-	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^
+	$(LINK) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^
 
 $(B)/empty.fcgi: tests/bench/empty.c
-	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS)
+	$(LINK) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS)
 
 $(B)/connect: tests/bench/connect.c $(SHIMS:%=$(B)/shims/%.o) $(B)/hookonce.a
-	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS) -lpq
+	$(LINK) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS) -lpq
 
 CHECKS = check-roles check-format check-headers check-layers check-man check-sql check-tidy check-paths check-scripts \
 	check-mutants check-types check-php check-ruby check-javascript check-words check-workflows
@@ -275,7 +279,7 @@ check-sql:
 # Every header compiles alone.
 check-headers:
 	@for h in $(HEADERS); do \
-		$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) -x c -fsyntax-only $$h || exit 1; done
+		$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) -Werror -x c -fsyntax-only $$h || exit 1; done
 
 check-layers: $(B)/hookonce.a
 	@tests/tools/layers.sh $< $(PARTS)
@@ -291,7 +295,7 @@ check-tidy: $(B)/migrations.c
 
 # GCC's static analyzer: leaks and use after free.
 check-paths:
-	@+$(SUBMAKE) B=build-paths CC=gcc OPT='-O1 -fanalyzer' all
+	@+$(SUBMAKE) B=build-paths CC=gcc WERROR=-Werror OPT='-O1 -fanalyzer' all
 
 # Clang's analyzer looks for much the same faults as GCC's, and takes as long as all of make lint.
 analyze: lint-deps ## run Clang's static analyzer
@@ -305,7 +309,7 @@ roles: $(B)/roles.sql ## regenerate db/roles.sql from src/admin/privilege_table.
 	cp $< db/roles.sql
 
 $(B)/roles.sql: tests/tools/roles_sql.c $(B)/hookonce.a db/roles.sql
-	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $(B)/roles_sql $< $(B)/hookonce.a $(LIBS)
+	$(LINK) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $(B)/roles_sql $< $(B)/hookonce.a $(LIBS)
 	{ sed '/^-- Generated/q' db/roles.sql && $(B)/roles_sql; } > $@
 
 .PHONY: schema

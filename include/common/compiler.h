@@ -10,10 +10,6 @@
 /* Marks a parameter that only the callback's type requires. */
 #define UNUSED __attribute__((unused))
 
-/* Times are kept in milliseconds, as long: with 32 bits hookonce purge would delete rows that must
- * stay. */
-_Static_assert(sizeof(long) == 8, "hookonce needs a 64-bit system");
-
 #define ARRAY_LEN(a) (sizeof(a) / sizeof((a)[0]))
 
 #endif

@@ -76,7 +76,7 @@ static bool becomes_readable(int fd, int64_t until_us)
     if (fd >= FD_SETSIZE)
         return false;
     FD_ZERO(&set);
-    FD_SET(fd, &set);
+    FD_SET((unsigned)fd, &set); /* musl's macro mixes it with unsigned values */
     return select(fd + 1, &set, NULL, NULL, &wait) > 0;
 }
 

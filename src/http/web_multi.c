@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/queue.h>
 #include <unistd.h>
 
 enum {
@@ -34,7 +33,7 @@ struct group {
 };
 
 struct web_transfer {
-    LIST_ENTRY(web_transfer) link;
+    struct web_transfer *previous, *next; /* in the multi's list, while running */
     struct web_multi *multi;
     struct group *group; /* NULL unless running */
     struct web web;
@@ -56,13 +55,32 @@ struct web_multi {
     uint32_t group_count;
     int epoll; /* -1 until the first transfer; an event's data has the group's index and the socket
                 */
-    LIST_HEAD(transfers, web_transfer) running;
+    struct web_transfer *running; /* the first of a doubly linked list */
     int64_t next_deadline; /* no running transfer has an earlier one */
     int64_t away_ms;       /* the total time that the caller has spent outside of waits */
     int64_t counted_at;    /* away_ms is up to date until then */
     CURL *spares[SPARES_MAX];
     int spare_count;
 };
+
+static void add_running(struct web_transfer *t)
+{
+    t->previous = NULL;
+    t->next = t->multi->running;
+    if (t->next != NULL)
+        t->next->previous = t;
+    t->multi->running = t;
+}
+
+static void remove_running(struct web_transfer *t)
+{
+    if (t->next != NULL)
+        t->next->previous = t->previous;
+    if (t->previous != NULL)
+        t->previous->next = t->next;
+    else
+        t->multi->running = t->next;
+}
 
 struct web_multi *web_multi_new(void)
 {
@@ -255,9 +273,9 @@ static const char *attach(struct web_transfer *t, const void *body)
         (body != NULL && lib->curl_easy_setopt(curl, CURLOPT_COPYPOSTFIELDS, body) != CURLE_OK) ||
         lib->curl_multi_add_handle(group->curl, curl) != CURLM_OK)
         return "out of memory";
-    if (LIST_EMPTY(&multi->running) || t->deadline < multi->next_deadline)
+    if (multi->running == NULL || t->deadline < multi->next_deadline)
         multi->next_deadline = t->deadline;
-    LIST_INSERT_HEAD(&multi->running, t, link);
+    add_running(t);
     t->group = group;
     group->running++;
     return NULL;
@@ -269,7 +287,7 @@ static void detach(struct web_transfer *t)
         abandon(t);
     else
         t->web.lib.curl_multi_remove_handle(t->group->curl, t->web.curl);
-    LIST_REMOVE(t, link);
+    remove_running(t);
     t->group->running--;
     t->group = NULL;
 }
@@ -397,8 +415,8 @@ static void expire_overdue(struct web_multi *multi, int64_t now)
         rounds--;
     finish_completed(multi);
     multi->next_deadline = INT64_MAX;
-    for (struct web_transfer *t = LIST_FIRST(&multi->running); t != NULL; t = next) {
-        next = LIST_NEXT(t, link);
+    for (struct web_transfer *t = multi->running; t != NULL; t = next) {
+        next = t->next;
         if (now >= t->deadline)
             expire(t);
         if (t->group != NULL && t->deadline < multi->next_deadline)
@@ -450,7 +468,7 @@ void web_multi_wait(struct web_multi *multi, struct pollfd *fds, unsigned count,
 {
     int64_t now;
 
-    if (LIST_EMPTY(&multi->running)) {
+    if (multi->running == NULL) {
         poll(fds, count, timeout_ms);
         return;
     }

@@ -31,7 +31,7 @@ def variables(release: str, prefix: pathlib.Path) -> list[str]:
         libc = prefix / "x86_64-conda-linux-gnu/sysroot/lib64"
         cppflags += " -D_FORTIFY_SOURCE=3"
         ldflags += f" -Wl,--dynamic-linker={libc}/ld-linux-x86-64.so.2,--disable-new-dtags,-rpath,{libc}:{SYSTEM_LIBRARIES}"
-    return [f"CC={prefix}/bin/x86_64-conda-linux-gnu-gcc", "OPT=-O2", "CFLAGS=-Wformat-security -fcf-protection", "PQ_CFLAGS=", "JSON_CFLAGS=",
+    return [f"CC={prefix}/bin/x86_64-conda-linux-gnu-gcc", "OPT=-O2", "WERROR=-Werror", "CFLAGS=-Wformat-security -fcf-protection", "PQ_CFLAGS=", "JSON_CFLAGS=",
             "CPPFLAGS=" + cppflags, "LDFLAGS=" + ldflags, f"FCGI_LIBS={SYSTEM_LIBRARIES}/libfcgi.so", f"CRITERION_LIBS={SYSTEM_LIBRARIES}/libcriterion.so"]
 
 

@@ -2,7 +2,6 @@
  * the __wrap_ functions (WRAPPED in the Makefile). */
 #define _GNU_SOURCE /* memmem */
 /* Only the deprecated SHA256_CTX can be copied without an allocation. */
-#undef OPENSSL_NO_DEPRECATED
 #define OPENSSL_SUPPRESS_DEPRECATED
 #include "common/ca_bundle.h"
 

@@ -142,8 +142,42 @@ class Install(unittest.TestCase):
                                  capture_output=True, text=True, env={"PATH": os.environ["PATH"]})
         self.assertEqual(run.returncode, 2)
         self.assertEqual(re.findall("error: (.*)", run.stderr),
-                         ['#error "%s or later is required. The archive includes it: see src/doc/start/shared-hosting.md"' % library
-                          for library in ("libcurl 7.77", "json-c 0.15", "libpq 14", "OpenSSL 3.0")])
+                         ['#error "%s or later is required"' % library for library in ("libcurl 7.77", "json-c 0.15", "libpq 14", "OpenSSL 3.0")]
+                         + ['#error "The server bundle includes the libraries: see src/doc/start/install.md"'])
+
+    def compile_one(self, *args):
+        """Builds one object, with a header that causes a warning and a deprecation."""
+        with tempfile.TemporaryDirectory() as directory:
+            header = pathlib.Path(directory, "newer.h")
+            header.write_text("__attribute__((deprecated)) int old(void);\nstatic int unused(void) { return old(); }\n")
+            run = subprocess.run(["make", "--no-print-directory", "-C", hook.ROOT, "B=" + directory, "CPPFLAGS=-include %s" % header,
+                                  directory + "/common/minimum_versions.o", *args], capture_output=True, text=True, env={"PATH": os.environ["PATH"]})
+        return run.returncode, run.stdout.replace(directory, "build"), run.stderr
+
+    def test_a_warning_stops_only_our_own_build(self):
+        status, _, errors = self.compile_one()
+        self.assertEqual(status, 0, errors)
+        self.assertRegex(errors, "(?s)-Wdeprecated-declarations.*-Wunused-function")
+        self.assertEqual(self.compile_one("WERROR=-Werror")[0], 2)
+
+    def test_a_short_line_for_each_file(self):
+        self.assertEqual(self.compile_one()[1], "compile build/common/minimum_versions.o\n")
+        self.assertEqual(self.compile_one("-s")[1], "")
+        self.assertRegex(self.compile_one("V=1")[1], "(?m)^gcc .* -c -o build/common/minimum_versions.o ")
+
+    @hook.slow
+    def test_a_staging_directory_with_a_space(self):
+        with tempfile.TemporaryDirectory() as directory:
+            other, root = pathlib.Path(directory, "My"), directory + "/My Downloads/it's"
+            other.write_text("not ours")
+            make("install", "DESTDIR=" + root)
+            self.assertIn("usr/local/bin/hookonce", tree(root))
+            make("uninstall", "DESTDIR=" + root)
+            self.assertEqual([path for path, (_, text) in tree(root).items() if text is not None], [])
+            for target in "install", "uninstall":
+                with self.assertRaises(subprocess.CalledProcessError):
+                    make(target, "PREFIX=" + root)
+            self.assertEqual((sorted(os.listdir(directory)), other.read_text()), (["My", "My Downloads"], "not ours"))
 
     def test_flags(self):
         """CPPFLAGS, CFLAGS and LDFLAGS of the caller stand beside ours, by the environment as dpkg gives them and on the command line."""
