@@ -198,7 +198,7 @@ CROSS_COMPILERS = $(subst _,-,$(patsubst %,gcc-%-linux-gnu,$(filter-out $(shell 
 
 dist: sdk ## build self-contained archives for x86-64 and arm64 Linux with glibc 2.17 or later
 	$(call refuse_space,DIST)
-	@tests/packages.sh $(BUILD_PACKAGES) $(CROSS_COMPILERS) make dpkg-dev debian-archive-keyring mandoc libdeflate-tools
+	@tests/packages.sh $(BUILD_PACKAGES) $(CROSS_COMPILERS) make dpkg-dev debian-archive-keyring mandoc
 	@+set -e; for arch in $(ARCHS); do dir=$(DIST)/$$arch; \
 		$(TARBALL)/root.sh $$dir/inside $$arch; \
 		$(SUBMAKE) B=$$dir CC=$$dir/inside/cc OPT=-Os PQ_CFLAGS= JSON_CFLAGS= CPPFLAGS="-include $$dir/inside/bundled.h" \

@@ -9,6 +9,7 @@ import shutil
 import socket
 import ssl
 import subprocess
+import tarfile
 import time
 import unittest
 
@@ -117,7 +118,8 @@ class Installation:
 
     def upload(self):
         archive = "%s-dist/hookonce-linux-%s.tar.gz" % (hook.BUILD, self.arch)
-        self.assertLess(os.path.getsize(archive), 8 << 20)
+        with tarfile.open(archive) as files:  # the guides upload them one by one
+            self.assertLess(max(file.size for file in files), 8 << 20)
         self.host.upload(archive)
 
     def check_forward(self):

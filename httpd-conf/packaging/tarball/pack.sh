@@ -12,21 +12,20 @@ put() { # MODE FILE PLACE
     install -D -m "$1" "$2" "$home/$3"
 }
 
-# Removes the unwind tables, a tenth of each program. Only C++ exceptions, cancelled threads and
-# debuggers read them.
+# Removes the unwind tables, a tenth of each program, which must stay under the usual upload limit, 8 MiB.
+# Only C++ exceptions, cancelled threads and debuggers read them.
 put_program() { # FILE PLACE
     httpd-conf/packaging/tarball/check.sh "$dir/$1"
     "$arch-linux-gnu-objcopy" --remove-section .eh_frame "$dir/$1" "$dir/program"
     put 755 "$dir/program" "$2/$1"
 }
 
-# Omits directory entries, so that unpacking preserves existing modes, except cgi-bin: suEXEC checks its
-# mode. libdeflate compresses better than gzip, which keeps the archive under the usual upload limit, 8 MiB.
+# Omits directory entries, so that unpacking preserves existing modes, except cgi-bin: suEXEC checks its mode.
 pack() { # NAME [TAR OPTION...]
     name=$1 archive=$1-$version-linux-$arch.tar.gz
     shift
     (cd "$home" && find public_html/cgi-bin -type d && find . -type f -printf '%P\n' | sort) |
-        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -I "libdeflate-gzip -12" -cf "$out/$archive"
+        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -czf "$out/$archive"
     ln -f "$out/$archive" "$out/$name-linux-$arch.tar.gz"
     echo "$out/$archive"
 }

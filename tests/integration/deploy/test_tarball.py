@@ -70,6 +70,7 @@ class Archive(unittest.TestCase):
         """Everything stands where it belongs, with its mode; an update takes nothing that was filled in."""
         with tarfile.open(ARCHIVE) as archive:
             modes = {m.name: m.mode for m in archive}
+            self.assertLess(max(m.size for m in archive), 8 << 20)  # the guides upload single files
         with tarfile.open(UPDATE) as archive:
             self.assertEqual(set(modes) - {m.name for m in archive}, {".hookonce.conf", "hookonce.log", "public_html/cgi-bin/hookonce/.htaccess"})
         for name, mode in ((".hookonce.conf", 0o600), ("hookonce.log", 0o600), ("public_html/cgi-bin", 0o755),
@@ -77,7 +78,6 @@ class Archive(unittest.TestCase):
             self.assertEqual(modes[name], mode, name)
         self.assertNotIn("public_html", modes)  # whose mode is the host's affair
         self.assertLessEqual({"hookonce/licences/" + name for name in ("libssl", "libpq", "libcurl", "libfcgi", "libjson-c", "versions")}, set(modes))
-        self.assertLess(os.path.getsize(ARCHIVE), 8 << 20)
 
     def test_version(self):
         """The archive's name and program state the version, and the program the libraries that it runs."""
