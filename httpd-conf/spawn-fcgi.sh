@@ -24,7 +24,7 @@ dashboard)
 esac
 # A dedicated user keeps the secrets from the web server, whose group can only connect.
 user=${HOOKONCE_USER:-hookonce}
-webserver=www-data
+webserver=${HOOKONCE_WEB_GROUP:-www-data}
 export HOOKONCE_CONF=/etc/hookonce.conf
 
 fail() {

@@ -194,6 +194,8 @@ const char *db_file_problem(const struct db *db);
 
 /* Returns whether the last db_ready ended with ST_DB_DENIED: hosts ban clients that keep trying. */
 bool db_denied(const struct db *db);
+/* Like db_denied, but only if the server asked for a password, and there was none. */
+bool db_lacks_password(const struct db *db);
 /* Like db_denied, but only for a login as the role root. */
 bool db_denied_root(const struct db *db);
 /* Returns whether the last attempt to connect got no byte from any host. A pooler responds even if

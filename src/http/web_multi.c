@@ -56,9 +56,9 @@ struct web_multi {
     int epoll; /* -1 until the first transfer; an event's data has the group's index and the socket
                 */
     struct web_transfer *running; /* the first of a doubly linked list */
-    int64_t next_deadline; /* no running transfer has an earlier one */
-    int64_t away_ms;       /* the total time that the caller has spent outside of waits */
-    int64_t counted_at;    /* away_ms is up to date until then */
+    int64_t next_deadline;        /* no running transfer has an earlier one */
+    int64_t away_ms;              /* the total time that the caller has spent outside of waits */
+    int64_t counted_at;           /* away_ms is up to date until then */
     CURL *spares[SPARES_MAX];
     int spare_count;
 };

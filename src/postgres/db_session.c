@@ -202,6 +202,11 @@ bool db_denied(const struct db *db)
     return db->denied;
 }
 
+bool db_lacks_password(const struct db *db)
+{
+    return db->denied && db->lacks_password;
+}
+
 bool db_denied_root(const struct db *db)
 {
     return db->denied && db->as_root;
@@ -299,7 +304,7 @@ static int64_t new_marker(void)
 }
 
 /* Keeps the reason why there is no session. Returns ST_DB_DENIED when the server was reached and
- * another try cannot help: a wrong password, no such database. */
+ * another try cannot help: a wrong or missing password, no such database. */
 static enum status refused(struct db *db)
 {
     const char *role = db->pq->PQuser(db->conn);
@@ -309,13 +314,14 @@ static enum status refused(struct db *db)
     enum status status = ST_DB_DOWN;
 
     snprintf(message, sizeof(message), "%s", db->pq->PQerrorMessage(db->conn));
+    db->lacks_password = db->pq->PQconnectionNeedsPassword(db->conn);
     db->as_root = role != NULL && strcmp(role, "root") == 0;
     session_hang_up(db);
     if (sqlstate_take(message, state))
         status = sqlstate_classify(state);
     sqlstate_describe(&db->failure, state, "%s", message);
     db_explain(&refusal, &db->failure);
-    return status == ST_DB_DENIED ? ST_DB_DENIED : ST_DB_DOWN;
+    return status == ST_DB_DENIED || db->lacks_password ? ST_DB_DENIED : ST_DB_DOWN;
 }
 
 /* After a rejection, libpq tries once more without TLS. Returns whether that rejection was
@@ -439,7 +445,8 @@ static enum status finish_connection(struct db *db)
 }
 
 /* Connects to the first host that accepts. Each host gets an even share of the time that is left.
- * ST_DB_DENIED ends the search: the next host would refuse too. */
+ * A rejected login ends the search, because the next host would reject it too. A missing password
+ * does not: the password file may have one for that host. */
 static enum status connect_hosts(struct db *db, const struct db_string *string)
 {
     const int64_t whole = db->deadline;
@@ -458,12 +465,14 @@ static enum status connect_hosts(struct db *db, const struct db_string *string)
                           "more than %d hosts in the connection string: remove some", DB_HOSTS_MAX);
         return ST_DB_DOWN;
     }
-    for (int i = 0; i < hosts.count && status != ST_OK && status != ST_DB_DENIED; i++) {
+    for (int i = 0; i < hosts.count && status != ST_OK; i++) {
         if (i + 1 < hosts.count)
             db->deadline = clock_ms() + clock_left(whole) / (hosts.count - i);
         begin_connection(db, string, &hosts.of[i], &given);
         status = finish_connection(db);
         db->deadline = whole;
+        if (status == ST_DB_DENIED && !db->lacks_password)
+            break;
     }
     return status;
 }

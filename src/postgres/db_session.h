@@ -69,19 +69,20 @@ struct db {
     struct wake_sender wake;
     struct plans plans;
     char *conninfo;
-    const char *name;   /* application_name, unless the connection string has one */
-    int64_t deadline;   /* clock.h, milliseconds */
-    bool unprepared;    /* prepare no statement */
-    bool shared;        /* behind a pooler that passes on the names of prepared statements */
-    bool names_queried; /* the last transaction first queried the prepared names */
-    int64_t begun;      /* when the last transaction began (clock.h, milliseconds) */
-    bool denied;        /* the last connection was rejected permanently */
-    bool needs_inbox;   /* see db_require_inbox */
-    bool silent;        /* see db_server_is_silent */
-    bool as_root;       /* the last rejected login was for the role root */
-    bool warm;          /* the session has run a statement of the list below */
-    uint64_t completed; /* see db_statements_completed */
-    int prepared_count; /* statements so far, also of sessions that were closed idle */
+    const char *name;    /* application_name, unless the connection string has one */
+    int64_t deadline;    /* clock.h, milliseconds */
+    bool unprepared;     /* prepare no statement */
+    bool shared;         /* behind a pooler that passes on the names of prepared statements */
+    bool names_queried;  /* the last transaction first queried the prepared names */
+    int64_t begun;       /* when the last transaction began (clock.h, milliseconds) */
+    bool denied;         /* the last connection was rejected permanently */
+    bool needs_inbox;    /* see db_require_inbox */
+    bool silent;         /* see db_server_is_silent */
+    bool lacks_password; /* the last rejected login had no password, and the server wants one */
+    bool as_root;        /* the last rejected login was for the role root */
+    bool warm;           /* the session has run a statement of the list below */
+    uint64_t completed;  /* see db_statements_completed */
+    int prepared_count;  /* statements so far, also of sessions that were closed idle */
     struct prepared prepared[SESSION_STATEMENTS];
     char path[DB_PATH_MAX];     /* the search_path that the connection string gives, or "" */
     char schema[DB_SCHEMA_MAX]; /* put before the search_path; "": none */

@@ -12,6 +12,7 @@
     X(PQcancel)                                                                                    \
     X(PQcmdStatus)                                                                                 \
     X(PQclear)                                                                                     \
+    X(PQconnectionNeedsPassword)                                                                   \
     X(PQconnectPoll)                                                                               \
     X(PQconninfo)                                                                                  \
     X(PQconninfoFree)                                                                              \

@@ -13,9 +13,11 @@
 
 #include <errno.h>
 #include <linux/magic.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/timex.h>
 #include <sys/vfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 /* A unit must be enabled if the one in its second column is running. */
@@ -88,8 +90,11 @@ static void check_web_server(struct doctor *d, const struct web_server *configur
 static void check_units(struct doctor *d, const struct web_server *server)
 {
     const bool has_target = service_is_running("hookonce.target");
+    char failure[SETUP_MESSAGE_MAX];
 
-    if (server != NULL) {
+    if (setup_find_failed_socket(failure)) {
+        doctor_report(d, DOCTOR_FAILED, "services", "%s", failure);
+    } else if (server != NULL) {
         check_socket(d, server, &server->responder, WEB_RESPONDER_SOCKET, "hookonce-fcgi.socket");
         check_socket(d, server, &server->dashboard, WEB_DASHBOARD_SOCKET, "hookonce-page.socket");
     }
@@ -99,6 +104,33 @@ static void check_units(struct doctor *d, const struct web_server *server)
         if (service_is_running(units[i].running) && service_is_disabled(units[i].name))
             fail_disabled(d, "services", units[i].name);
     }
+}
+
+static bool selinux_is_enforcing(void)
+{
+    FILE *file = fopen("/sys/fs/selinux/enforce", "re");
+    const bool enforcing = file != NULL && fgetc(file) == '1';
+
+    if (file != NULL)
+        fclose(file);
+    return enforcing;
+}
+
+/* The module gives the socket its label. Only a note, because a site may have its own policy. */
+static void check_selinux(struct doctor *d)
+{
+    char label[256] = "", guide[CONF_PATH_MAX];
+
+    if (!selinux_is_enforcing() || access(WEB_RESPONDER_SOCKET, F_OK) != 0)
+        return;
+    if (getxattr(WEB_RESPONDER_SOCKET, "security.selinux", label, sizeof(label) - 1) > 0 &&
+        strstr(label, ":httpd_var_run_t:") != NULL)
+        doctor_report(d, DOCTOR_OK, "SELinux", "the socket has the label for the web server");
+    else
+        doctor_report(d, DOCTOR_NOTE, "SELinux",
+                      "it keeps the web server from hookonce's socket until you load the module "
+                      "hookonce.cil: see \"SELinux\" in %s",
+                      installed_guide("deploy/servers.md", guide));
 }
 
 static void check_scripts(struct doctor *d)
@@ -133,6 +165,7 @@ void doctor_services(struct doctor *d, const char *path)
         return;
     server = web_server_configured();
     check_web_server(d, server);
+    check_selinux(d);
     if (service_has_systemd())
         check_units(d, server);
     else

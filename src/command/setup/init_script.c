@@ -11,11 +11,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define EXPORT_GROUP "export HOOKONCE_WEB_GROUP="
+
 static const struct shipped_file {
     const char *source, *path, *purpose;
     int mode;
     const char *before, *after; /* what surrounds the user's name */
-    bool for_shell;             /* a shell reads the name */
+    bool for_shell;             /* a shell reads the name, and the web server's group */
 } files[] = {
     {"hookonce.init", SETUP_INIT_SCRIPT, "which runs hookonce under spawn-fcgi", 0755,
      "export HOOKONCE_USER=", "\n", true},
@@ -45,6 +47,8 @@ const char *setup_start_obstacle(const struct setup *s)
         return "root";
     if (s->named)
         return "the configuration /etc/hookonce.conf";
+    if (service_has_systemd() && !service_is_installed("hookonce.target"))
+        return "hookonce's systemd units, which the server bundle or make install adds";
     if (service_has_systemd() || setup_uses_scripts(s))
         return NULL;
     return service_has_scripts() ? "an installed hookonce" : "systemd or Debian's init scripts";
@@ -61,6 +65,22 @@ bool setup_lacks_packages(const struct setup *s, char names[SETUP_PACKAGES_MAX])
                      packages[i].name);
     }
     return names[0] != '\0';
+}
+
+static enum status name_web_group(const struct setup *s, struct buf *script, const char *source)
+{
+    char group[USER_NAME_MAX];
+    struct buf line;
+    enum status status;
+
+    buf_init(&line, CONF_PATH_MAX);
+    buf_text(&line, EXPORT_GROUP);
+    text_shell_word(&line, setup_web_group(s, group));
+    status = buf_status(&line, ST_NOMEM);
+    if (status == ST_OK)
+        status = snippet_edit(script, EXPORT_GROUP WEB_GROUP, line.data, source);
+    buf_release(&line);
+    return status;
 }
 
 /* Copies a shipped file, with the programs' user in place of hookonce. */
@@ -82,6 +102,8 @@ static enum status copy(const struct setup *s, const struct shipped_file *file)
     status = cmd_read(source, &text);
     if (status == ST_OK)
         status = buf_failed(&to) ? ST_NOMEM : snippet_edit(&text, from, to.data, source);
+    if (status == ST_OK && file->for_shell)
+        status = name_web_group(s, &text, source);
     if (status == ST_OK)
         status = setup_write(s, file->path, &text, file->mode);
     buf_release(&to);

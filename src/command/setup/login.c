@@ -6,13 +6,13 @@
 #include "common/htpasswd.h"
 
 #include <errno.h>
+#include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
-
-#define WEB_USER "www-data"
 
 enum { PASSWORD_BYTES = 16, USERS_MAX = 1 << 20 };
 
@@ -60,17 +60,25 @@ static enum status append_login(const char *login, struct buf *password, struct 
     return buf_status(users, ST_NOMEM);
 }
 
+/* The web server reads the file through its group. */
+static enum status write_users(const struct setup *s, const struct buf *users)
+{
+    char name[USER_NAME_MAX];
+    const struct group *group = getgrnam(setup_web_group(s, name));
+
+    return setup_write_as(s, WEB_USERS, users,
+                          (struct setup_owner){0, group != NULL ? group->gr_gid : 0, 0640});
+}
+
 static enum status create_login(const struct setup *s, struct buf *users)
 {
-    struct setup for_web = *s;
     struct buf password;
     enum status status;
 
-    for_web.user = WEB_USER;
     buf_init_secret(&password, 4 * PASSWORD_BYTES);
     status = append_login(s->login, &password, users);
     if (status == ST_OK)
-        status = setup_write(&for_web, WEB_USERS, users, 0640);
+        status = write_users(s, users);
     if (status == ST_OK)
         setup_created(s, "the dashboard login %s with the password %s (shown only now)", s->login,
                       password.data);
@@ -78,12 +86,13 @@ static enum status create_login(const struct setup *s, struct buf *users)
     return status;
 }
 
-/* The web server reads the file through its group, and the dashboard as its owner. */
+/* The dashboard reads the file as its owner, unless it runs in the web server's group. */
 static enum status share_with_dashboard(const struct setup *s)
 {
     const struct passwd *user = getpwnam(s->user);
+    struct stat file;
 
-    if (user == NULL || strcmp(s->user, WEB_USER) == 0 ||
+    if (user == NULL || (stat(WEB_USERS, &file) == 0 && file.st_gid == user->pw_gid) ||
         chown(WEB_USERS, user->pw_uid, (gid_t)-1) == 0)
         return ST_OK;
     return cmd_fail(ST_IO, "cannot give %s to the user %s: %s", WEB_USERS, s->user,

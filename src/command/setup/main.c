@@ -654,14 +654,15 @@ static bool agrees_to_start(const struct command *c, const struct setup *s, cons
 /* The provider's URL and the dashboard's are printed even if a check fails. */
 static enum status finish(const struct command *c, struct setup *s, const struct conf *conf)
 {
-    enum status status = ST_OK;
+    enum status status;
 
     if (s->start)
         (void)warn_of_purge(s, conf);
     else
         s->start = agrees_to_start(c, s, conf);
+    status = setup_socket_group(s);
     /* Cron obeys a new file at once, and an existing installation may have jobs of its own. */
-    if (setup_uses_scripts(s) && (s->start || conf == NULL))
+    if (status == ST_OK && setup_uses_scripts(s) && (s->start || conf == NULL))
         status = setup_scripts(s);
     if (status == ST_OK && s->start)
         status = setup_start(s);

@@ -50,6 +50,11 @@ static void print_web_steps(const struct setup *s)
 
 static void print_unit_steps(const struct setup *s)
 {
+    char guide[CONF_PATH_MAX];
+
+    if (!service_is_installed("hookonce.target"))
+        printf("   install hookonce with its units: see %s\n",
+               installed_guide("start/install.md", guide));
     if (strcmp(s->user, "hookonce") != 0)
         printf("   printf '[Service]\\nUser=%s\\nGroup=\\n' |\n"
                "       sudo install -D -m 644 /dev/stdin " SETUP_DROP_INS "/user.conf\n",

@@ -3,86 +3,189 @@
 #include "service.h"
 
 #include <glob.h>
+#include <grp.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#define LIGHTTPD_TEST  "lighttpd -tt -f /etc/lighttpd/lighttpd.conf"
+#define LIGHTTPD_DUMP  "lighttpd -p -f /etc/lighttpd/lighttpd.conf"
+#define LIGHTTPD_LOGIN "'\"docroot\" => \"HOOKONCE_USERS=" WEB_USERS "\",' above check-local"
+/* Without a group of its own, lighttpd takes its user's. */
+#define LIGHTTPD_GROUP                                                                             \
+    "setting() { " LIGHTTPD_DUMP " 2>/dev/null | awk -F '\"' \"/server.$1 / { print \\$2 }\"; }; " \
+    "setting groupname | grep . || id -gn \"$(setting username)\""
+
+/* These follow the name of Apache's program. */
+#define APACHE_DUMP                                                                                \
+    " -t -D DUMP_INCLUDES | sed -n 's/^ *([0-9*]*) //p' | xargs -r -d '\\n' grep -h ''"
+#define APACHE_GROUP                                                                               \
+    " -t -D DUMP_RUN_CFG 2>&1 | sed -n 's/^Group: .* id=//p' | xargs -r getent group | cut -d : -f 1"
+#define APACHE_LOGIN "'SetEnv HOOKONCE_USERS " WEB_USERS "' and 'CGIPassAuth On' below AuthUserFile"
+
+/* The last word of the directive user, or else the default that nginx was built with. */
+#define NGINX_GROUP                                                                                                 \
+    "nginx -t 2>/dev/null && { nginx -T 2>&1 | tr -d '\"' | awk '$1 == \"user\" { sub(/;.*/, \"\"); print $NF }'; " \
+    "nginx -V 2>&1 | sed -n 's/.* --group=\\([^ ]*\\).*/\\1/p'; }"
+
+static const struct web_edit lighttpd_responder[] = {
+    {"\"^/webhooks(/|$)\"", WEB_PATTERN}, {"\"/webhooks\" =>", "\"\" =>"}, {NULL, NULL}};
+static const struct web_edit lighttpd_dashboard[] = {
+    {"\"^/hooks(/|$)\"", WEB_PATTERN}, {"\"/hooks\" =>", "\"\" =>"}, {NULL, NULL}};
+static const struct web_edit apache_responder[] = {
+    {"<Location /webhooks>", "<LocationMatch " WEB_PATTERN ">"},
+    {"</Location>", "</LocationMatch>"},
+    {"ProxyPass /webhooks", "ProxyPassMatch " WEB_PATTERN},
+    {"413 /webhooks", "413 /"},
+    {"//hookonce/webhooks", "//hookonce"},
+    {NULL, NULL}};
+static const struct web_edit apache_dashboard[] = {
+    {"<Location /hooks>", "<LocationMatch " WEB_PATTERN ">"},
+    {"</Location>", "</LocationMatch>"},
+    {"ProxyPass /hooks", "ProxyPassMatch " WEB_PATTERN},
+    {"//hookonce-page/hooks", "//hookonce-page"},
+    {NULL, NULL}};
+static const struct web_edit nginx_responder[] = {{"^/webhooks(/|$)", WEB_PATTERN}, {NULL, NULL}};
+static const struct web_edit nginx_dashboard[] = {{"^/hooks(/|$)", WEB_PATTERN}, {NULL, NULL}};
+
+/* Debian's layout of a server comes before Red Hat's, and the first that is installed counts. */
 static const struct web_server servers[] = {
     {.name = "lighttpd",
      .program = "/usr/sbin/lighttpd",
      .unit = "lighttpd",
-     .test = "lighttpd -tt -f /etc/lighttpd/lighttpd.conf",
-     .dump = "lighttpd -p -f /etc/lighttpd/lighttpd.conf",
-     .login_lines = "'\"docroot\" => \"HOOKONCE_USERS=" WEB_USERS "\",' above check-local",
+     .layout = "/etc/lighttpd/conf-available",
+     .group = LIGHTTPD_GROUP,
+     .test = LIGHTTPD_TEST,
+     .dump = LIGHTTPD_DUMP,
+     .login_lines = LIGHTTPD_LOGIN,
      .tail = "",
      .active = {"/etc/lighttpd/lighttpd.conf", "/etc/lighttpd/conf-enabled/*.conf"},
      .responder = {.file = "/etc/lighttpd/conf-available/50-hookonce.conf",
                    .source = "lighttpd-spawn.conf",
                    .enable = "lighty-enable-mod hookonce",
                    .link = "/etc/lighttpd/conf-enabled/50-hookonce.conf",
-                   .edits = {{"\"^/webhooks(/|$)\"", WEB_PATTERN},
-                             {"\"/webhooks\" =>", "\"\" =>"}}},
+                   .edits = lighttpd_responder},
      .dashboard = {.file = "/etc/lighttpd/conf-available/40-hookonce-page.conf",
                    .source = "page-lighttpd-socket.conf",
                    .enable = "lighty-enable-mod hookonce-page",
                    .link = "/etc/lighttpd/conf-enabled/40-hookonce-page.conf",
-                   .edits = {{"\"^/hooks(/|$)\"", WEB_PATTERN}, {"\"/hooks\" =>", "\"\" =>"}}}},
+                   .edits = lighttpd_dashboard}},
+    {.name = "lighttpd",
+     .program = "/usr/sbin/lighttpd",
+     .unit = "lighttpd",
+     .group = LIGHTTPD_GROUP,
+     .test = LIGHTTPD_TEST,
+     .dump = LIGHTTPD_DUMP,
+     .login_lines = LIGHTTPD_LOGIN,
+     .by_hand = "add 'include \"/etc/lighttpd/conf.d/hookonce*.conf\"' at the end of "
+                "/etc/lighttpd/lighttpd.conf",
+     .tail = "",
+     .active = {"/etc/lighttpd/*.conf", "/etc/lighttpd/vhosts.d/*.conf"},
+     .responder = {.file = "/etc/lighttpd/conf.d/hookonce.conf",
+                   .source = "lighttpd-spawn.conf",
+                   .edits = lighttpd_responder},
+     .dashboard = {.file = "/etc/lighttpd/conf.d/hookonce-page.conf",
+                   .source = "page-lighttpd-socket.conf",
+                   .edits = lighttpd_dashboard}},
     {.name = "apache",
      .program = "/usr/sbin/apache2",
      .unit = "apache2",
+     .group = "apache2ctl" APACHE_GROUP,
      .test = "apache2ctl configtest",
-     .dump =
-         "apache2ctl -t -D DUMP_INCLUDES | sed -n 's/^ *([0-9*]*) //p' | xargs -r -d '\\n' grep -h ''",
+     .dump = "apache2ctl" APACHE_DUMP,
      .modules = "a2enmod proxy_fcgi buffer",
-     .login_lines = "'SetEnv HOOKONCE_USERS " WEB_USERS "' and 'CGIPassAuth On' below AuthUserFile",
+     .login_lines = APACHE_LOGIN,
      .tail = "",
      .active = {"/etc/apache2/apache2.conf", "/etc/apache2/*-enabled/*.conf"},
      .responder = {.file = "/etc/apache2/conf-available/hookonce.conf",
                    .source = "apache-proxy-fcgi.conf",
                    .enable = "a2enconf hookonce",
                    .link = "/etc/apache2/conf-enabled/hookonce.conf",
-                   .edits = {{"<Location /webhooks>", "<LocationMatch " WEB_PATTERN ">"},
-                             {"</Location>", "</LocationMatch>"},
-                             {"ProxyPass /webhooks", "ProxyPassMatch " WEB_PATTERN},
-                             {"413 /webhooks", "413 /"},
-                             {"//hookonce/webhooks", "//hookonce"}}},
+                   .edits = apache_responder},
      .dashboard = {.file = "/etc/apache2/conf-available/hookonce-page.conf",
                    .source = "page-apache-socket.conf",
                    .enable = "a2enconf hookonce-page",
                    .link = "/etc/apache2/conf-enabled/hookonce-page.conf",
-                   .edits = {{"<Location /hooks>", "<LocationMatch " WEB_PATTERN ">"},
-                             {"</Location>", "</LocationMatch>"},
-                             {"ProxyPass /hooks", "ProxyPassMatch " WEB_PATTERN},
-                             {"//hookonce-page/hooks", "//hookonce-page"}}}},
+                   .edits = apache_dashboard}},
+    /* Apache reads every file in conf.d. So that a snippet can be disabled, that has only a link.
+     */
+    {.name = "apache",
+     .program = "/usr/sbin/httpd",
+     .unit = "httpd",
+     .layout = "/etc/httpd/conf.modules.d/00-base.conf", /* cPanel's httpd has none */
+     .group = "httpd" APACHE_GROUP,
+     .test = "httpd -t",
+     .dump = "httpd" APACHE_DUMP,
+     .login_lines = APACHE_LOGIN,
+     .tail = "",
+     .active = {"/etc/httpd/conf/httpd.conf", "/etc/httpd/conf.d/*.conf"},
+     .responder = {.file = "/etc/httpd/conf/hookonce.conf",
+                   .source = "apache-proxy-fcgi.conf",
+                   .enable = "ln -s ../conf/hookonce.conf /etc/httpd/conf.d/50-hookonce.conf",
+                   .link = "/etc/httpd/conf.d/50-hookonce.conf",
+                   .edits = apache_responder,
+                   .preamble = "<IfModule !buffer_module>\n"
+                               "    LoadModule buffer_module modules/mod_buffer.so\n"
+                               "</IfModule>\n"},
+     .dashboard = {.file = "/etc/httpd/conf/hookonce-page.conf",
+                   .source = "page-apache-socket.conf",
+                   .enable =
+                       "ln -s ../conf/hookonce-page.conf /etc/httpd/conf.d/40-hookonce-page.conf",
+                   .link = "/etc/httpd/conf.d/40-hookonce-page.conf",
+                   .edits = apache_dashboard}},
     {.name = "nginx",
      .program = "/usr/sbin/nginx",
      .unit = "nginx",
+     .group = NGINX_GROUP,
      .test = "nginx -t",
      .dump = "nginx -T",
      .login_lines = "'fastcgi_param HOOKONCE_USERS " WEB_USERS ";' above fastcgi_pass",
      .by_hand = WEB_NGINX_STEP,
      .tail = "    }\n}\n",
-     .active = {"/etc/nginx/nginx.conf", "/etc/nginx/sites-enabled/*", "/etc/nginx/conf.d/*.conf"},
+     .active = {"/etc/nginx/nginx.conf", "/etc/nginx/sites-enabled/*", "/etc/nginx/*.d/*.conf"},
      .responder = {.file = "/etc/nginx/snippets/hookonce.conf",
                    .source = "nginx.conf",
-                   .edits = {{"^/webhooks(/|$)", WEB_PATTERN}}},
+                   .edits = nginx_responder},
      .dashboard = {.file = "/etc/nginx/snippets/hookonce-page.conf",
                    .source = "page-nginx.conf",
-                   .edits = {{"^/hooks(/|$)", WEB_PATTERN}}}},
+                   .edits = nginx_dashboard}},
 };
+
+static bool has_files(const struct web_server *server)
+{
+    return access(server->program, X_OK) == 0 &&
+           (server->layout == NULL || access(server->layout, F_OK) == 0);
+}
 
 const struct web_server *web_server_named(const char *name)
 {
-    for (size_t i = 0; i < ARRAY_LEN(servers); i++) {
-        if (strcmp(name, servers[i].name) == 0)
-            return &servers[i];
+    const struct web_server *first = NULL;
+
+    for (const struct web_server *s = servers; s < servers + ARRAY_LEN(servers); s++) {
+        if (strcmp(name, s->name) != 0)
+            continue;
+        if (has_files(s))
+            return s;
+        if (first == NULL)
+            first = s;
     }
-    return NULL;
+    return first;
 }
 
 static bool is_installed(const struct web_server *server)
 {
-    return access(server->program, X_OK) == 0;
+    return has_files(server) && server == web_server_named(server->name);
+}
+
+bool web_server_group(const struct web_server *server, char name[USER_NAME_MAX])
+{
+    struct buf output;
+
+    name[0] = '\0';
+    if (service_shell(server->group, &output) && output.len > 0)
+        snprintf(name, USER_NAME_MAX, "%.*s", (int)strcspn(output.data, "\n"), output.data);
+    buf_release(&output);
+    return getgrnam(name) != NULL;
 }
 
 static int rank(const struct web_server *server)
@@ -169,4 +272,14 @@ bool web_server_uses(const struct web_server *server, const struct web_snippet *
                           server_mentions(server, "/hookonce*");
 
     return server_mentions(server, socket) || (included && file_mentions(snippet->file, socket));
+}
+
+const struct web_server *web_server_beside(const struct web_server *server)
+{
+    for (const struct web_server *s = servers; s < servers + ARRAY_LEN(servers); s++) {
+        if (s != server && is_installed(s) && service_is_running(s->unit) &&
+            web_server_uses(s, &s->responder, WEB_RESPONDER_SOCKET))
+            return s;
+    }
+    return NULL;
 }

@@ -1,13 +1,16 @@
-/* servers.h: the web servers that setup configures and doctor checks, in Debian's layout. */
+/* servers.h: the web servers that setup configures and doctor checks, in Debian's layout and in
+ * Red Hat's. */
 #ifndef HOOKONCE_SETUP_SERVERS_H
 #define HOOKONCE_SETUP_SERVERS_H
 
 #include "common/compiler.h"
+#include "common/user.h"
 #include <stdbool.h>
 
 #define WEB_RESPONDER_SOCKET "/run/hookonce/hookonce.sock"
 #define WEB_DASHBOARD_SOCKET "/run/hookonce/page.sock"
 #define WEB_USERS            "/etc/hookonce.users" /* the dashboard's logins */
+#define WEB_GROUP            "www-data"            /* that the shipped units and scripts name */
 #define WEB_PATTERN          "@PATTERN@" /* in an edit: the quoted regular expression of the URLs */
 #define WEB_NGINX_STEP       "add \"include snippets/hookonce*.conf;\" to your server { }"
 /* How to make a web server pass an endpoint's path on to hookonce. */
@@ -21,14 +24,17 @@ struct web_edit {
 
 /* The configuration that passes requests to one of hookonce's sockets. */
 struct web_snippet {
-    const char *file;          /* where setup writes it */
-    const char *source;        /* the shipped file that has it, below a mark */
-    const char *enable, *link; /* the command that enables it, and what that creates; or NULL */
-    struct web_edit edits[5];  /* replace the shipped file's prefix with a pattern */
+    const char *file;             /* where setup writes it */
+    const char *source;           /* the shipped file that has it, below a mark */
+    const char *enable, *link;    /* the command that enables it, and what that creates; or NULL */
+    const struct web_edit *edits; /* replace the shipped prefix with a pattern; end with NULL */
+    const char *preamble;         /* lines to put before the shipped text; or NULL */
 };
 
 struct web_server {
     const char *name, *program, *unit;
+    const char *layout;      /* a file that only this layout has; NULL: the program suffices */
+    const char *group;       /* a shell command whose first line is the group that it runs as */
     const char *test, *dump; /* shell commands that check and print its whole configuration */
     const char *modules;     /* the command that enables what the snippets need; or NULL */
     const char *by_hand;     /* how to enable the snippets, if no command can */
@@ -38,7 +44,7 @@ struct web_server {
     struct web_snippet responder, dashboard;
 };
 
-/* Returns NULL for an unknown name. */
+/* Prefers the layout that is installed. Returns NULL for an unknown name. */
 const struct web_server *web_server_named(const char *name) MUST_CHECK;
 /* Returns a running server, else an enabled one, else an installed one, else NULL. */
 const struct web_server *web_server_detect(void) MUST_CHECK;
@@ -46,6 +52,13 @@ const struct web_server *web_server_detect(void) MUST_CHECK;
 const struct web_server *web_server_configured(void) MUST_CHECK;
 /* Likewise, but NULL for any other file than /etc/hookonce.conf, which the snippets serve. */
 const struct web_server *web_server_of(const char *conf_path) MUST_CHECK;
+
+/* Returns another server that runs and passes requests to the responder's socket, or NULL. */
+const struct web_server *web_server_beside(const struct web_server *server) MUST_CHECK;
+
+/* Asks the server for the group that it runs as. False: it names none that exists, as when its
+ * configuration has an error. */
+bool web_server_group(const struct web_server *server, char name[USER_NAME_MAX]) MUST_CHECK;
 
 /* Returns whether a configuration file in use mentions hookonce outside a comment. */
 bool web_server_has_hookonce(const struct web_server *server) MUST_CHECK;

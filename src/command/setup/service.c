@@ -133,6 +133,13 @@ bool service_is_stopped(const char *name)
     return code > SCRIPT_RUNNING && code <= SCRIPT_STOPPED;
 }
 
+bool service_has_failed(const char *unit)
+{
+    char state[STATE_MAX];
+
+    return !systemctl("is-active", unit, state) && strcmp(state, "failed") == 0;
+}
+
 bool service_is_installed(const char *name)
 {
     char text[STATE_MAX];

@@ -7,8 +7,8 @@
 #include "common/compiler.h"
 #include <stdbool.h>
 
-/* The clusters that Debian's postgresql.service starts. */
-#define SERVICE_CLUSTERS    "postgresql@*"
+/* The clusters that Debian's postgresql.service starts, or on Red Hat that unit itself. */
+#define SERVICE_CLUSTERS    "postgresql[@.]*"
 #define SERVICE_COMMAND_MAX 256
 
 /* Each also enables the service at boot. A reload starts a service that does not run. */
@@ -21,6 +21,8 @@ bool service_has_scripts(void) MUST_CHECK;
 /* Under systemd, name may be a pattern, of which one match suffices. */
 bool service_is_running(const char *name) MUST_CHECK;
 bool service_is_stopped(const char *name) MUST_CHECK;
+/* Only systemd knows this state. */
+bool service_has_failed(const char *unit) MUST_CHECK;
 bool service_is_installed(const char *name) MUST_CHECK;
 /* Returns whether the service is installed, but does not start at boot. */
 bool service_is_disabled(const char *name) MUST_CHECK;

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <libgen.h>
 #include <pwd.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -116,24 +117,21 @@ static bool user_owns(const struct setup *s, const struct passwd *user)
            (stat(s->conf, &st) == 0 && st.st_uid == user->pw_uid);
 }
 
-/* Writes the text to a new file and sets its mode. A file that is not world-readable gets root as
- * its owner and the user's group or, if user_owns says so, the user as its owner. */
-static bool fill(const struct setup *s, int fd, const struct buf *text, int mode)
+/* Writes the text to a new file, and sets its owner and mode. */
+static bool fill(int fd, const struct buf *text, struct setup_owner owner)
 {
-    const struct passwd *user = s->root && (mode & 4) == 0 ? getpwnam(s->user) : NULL;
-    bool own = user != NULL && user_owns(s, user);
     size_t done = 0;
     ssize_t wrote = 0;
 
-    if ((user != NULL && fchown(fd, own ? user->pw_uid : 0, user->pw_gid) != 0) ||
-        fchmod(fd, (mode_t)(own ? mode & 0700 : mode)) != 0)
+    if (fchown(fd, owner.user, owner.group) != 0 || fchmod(fd, owner.mode) != 0)
         return false;
     while (done < text->len && (wrote = write(fd, text->data + done, text->len - done)) > 0)
         done += (size_t)wrote;
     return done == text->len && fsync(fd) == 0;
 }
 
-enum status setup_write(const struct setup *s, const char *path, const struct buf *text, int mode)
+enum status setup_write_as(const struct setup *s, const char *path, const struct buf *text,
+                           struct setup_owner owner)
 {
     char fresh[CONF_PATH_MAX + 8];
     bool filled;
@@ -142,7 +140,7 @@ enum status setup_write(const struct setup *s, const char *path, const struct bu
     snprintf(fresh, sizeof(fresh), "%s.new", path);
     unlink(fresh); /* left by a setup that was killed */
     fd = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
-    filled = fd >= 0 && fill(s, fd, text, mode);
+    filled = fd >= 0 && fill(fd, text, owner);
     if (fd >= 0)
         close(fd);
     if (filled && rename(fresh, path) == 0)
@@ -151,4 +149,27 @@ enum status setup_write(const struct setup *s, const char *path, const struct bu
                    errno == EACCES && !s->root ? "; run the command with sudo" : "");
     unlink(fresh);
     return ST_IO;
+}
+
+/* A file that is not world-readable gets root as its owner and the user's group or, if user_owns
+ * says so, the user as its owner. */
+enum status setup_write(const struct setup *s, const char *path, const struct buf *text, int mode)
+{
+    const struct passwd *user = s->root && (mode & 4) == 0 ? getpwnam(s->user) : NULL;
+    struct setup_owner owner = {(uid_t)-1, (gid_t)-1, (mode_t)mode};
+
+    if (user != NULL && user_owns(s, user))
+        owner = (struct setup_owner){user->pw_uid, user->pw_gid, owner.mode & 0700};
+    else if (user != NULL)
+        owner = (struct setup_owner){0, user->pw_gid, owner.mode};
+    return setup_write_as(s, path, text, owner);
+}
+
+enum status setup_write_public(const struct setup *s, const char *path, const struct buf *text)
+{
+    char directory[CONF_PATH_MAX];
+
+    snprintf(directory, sizeof(directory), "%s", path);
+    mkdir(dirname(directory), 0755); /* setup_write reports a failure */
+    return buf_failed(text) ? ST_NOMEM : setup_write(s, path, text, 0644);
 }

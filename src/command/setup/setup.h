@@ -17,6 +17,7 @@
 #define SETUP_DRAIN        "20s" /* the value of drain for a forward without a daemon */
 #define SETUP_SCHEMA_MAX   64
 #define SETUP_PACKAGES_MAX 64
+#define SETUP_MESSAGE_MAX  (2 * CONF_PATH_MAX)
 
 #define SETUP_DROP_INS      "/etc/systemd/system/hookonce-.service.d"
 #define SETUP_ENABLE_TARGET "systemctl enable --now hookonce.target"
@@ -155,6 +156,15 @@ const char *setup_dashboard_path(const struct setup *s) MUST_CHECK;
 /* Writes the web server's snippets, if it has a directory for them. */
 enum status setup_web(const struct setup *s) MUST_CHECK;
 
+/* Writes the group that the web server runs as, or WEB_GROUP if that is unknown, and returns it. */
+const char *setup_web_group(const struct setup *s, char name[USER_NAME_MAX]);
+/* Under systemd, gives the sockets and the logins to the web server's group. */
+enum status setup_socket_group(const struct setup *s) MUST_CHECK;
+/* Returns whether a socket is open with another group than its unit now names. */
+bool setup_sockets_are_outdated(void) MUST_CHECK;
+/* Returns whether a socket's unit has failed, and writes a message with the fix. */
+bool setup_find_failed_socket(char message[SETUP_MESSAGE_MAX]) MUST_CHECK;
+
 /* Returns whether an init script and cron take the place of the systemd units. */
 bool setup_uses_scripts(const struct setup *s) MUST_CHECK;
 /* Returns whether packages that those need are missing, and writes their names. */
@@ -179,5 +189,17 @@ void setup_print_next_steps(const struct setup *s, const struct conf *conf);
  * failures. */
 enum status setup_write(const struct setup *s, const char *path, const struct buf *text,
                         int mode) MUST_CHECK;
+/* Likewise for a world-readable file, whose directory may be missing. */
+enum status setup_write_public(const struct setup *s, const char *path,
+                               const struct buf *text) MUST_CHECK;
+
+struct setup_owner {
+    uid_t user; /* -1: the process's, likewise for the group */
+    gid_t group;
+    mode_t mode;
+};
+/* Likewise, with exactly this owner and mode. */
+enum status setup_write_as(const struct setup *s, const char *path, const struct buf *text,
+                           struct setup_owner owner) MUST_CHECK;
 
 #endif

@@ -61,12 +61,16 @@ static enum status cut_example(const struct web_server *server, const char *path
     return status == ST_OK ? buf_status(part, ST_NOMEM) : status;
 }
 
+/* A snippet that the user includes by hand may get its directory, as nginx's does outside Debian.
+ */
 static bool has_directory(const struct web_snippet *snippet)
 {
     char path[CONF_PATH_MAX];
 
     snprintf(path, sizeof(path), "%s", snippet->file);
-    return access(dirname(path), W_OK) == 0;
+    if (access(dirname(path), W_OK) == 0)
+        return true;
+    return snippet->enable == NULL && access(dirname(path), W_OK) == 0;
 }
 
 /* Replaces the example's prefix with a pattern that has no further paths yet. */
@@ -75,7 +79,7 @@ static enum status make_exact(struct snippet *snippet, const char *path)
     const struct web_edit *edits = snippet->kind->edits;
     char pattern[CONF_PATH_MAX];
 
-    for (size_t i = 0; i < ARRAY_LEN(snippet->kind->edits) && edits[i].from != NULL; i++) {
+    for (size_t i = 0; edits[i].from != NULL; i++) {
         if (!replace(&snippet->text, edits[i].from, edits[i].to))
             return fail_modified(path);
     }
@@ -102,7 +106,11 @@ static enum status load_example(struct snippet *snippet, const struct web_server
         return status;
     }
     buf_release(&snippet->text);
-    snippet->text = example;
+    buf_init(&snippet->text, TEXT_MAX);
+    if (snippet->kind->preamble != NULL)
+        buf_text(&snippet->text, snippet->kind->preamble);
+    buf_text(&snippet->text, example.data);
+    buf_release(&example);
     return make_exact(snippet, path);
 }
 

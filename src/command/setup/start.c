@@ -8,7 +8,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 enum { RELOAD_MS = 15000, POLL_MS = 200 };
@@ -37,11 +36,9 @@ static enum status set_user(const struct setup *s)
     struct buf text;
     enum status status;
 
-    mkdir(SETUP_DROP_INS, 0755); /* setup_write reports a failure */
     buf_init(&text, CONF_PATH_MAX);
     buf_format(&text, "[Service]\nUser=%s\nGroup=\n", s->user);
-    status =
-        buf_failed(&text) ? ST_NOMEM : setup_write(s, SETUP_DROP_INS "/user.conf", &text, 0644);
+    status = setup_write_public(s, SETUP_DROP_INS "/user.conf", &text);
     buf_release(&text);
     return status;
 }
@@ -55,11 +52,17 @@ static bool has_dashboard(const struct setup *s)
 static enum status start_units(const struct setup *s)
 {
     enum status status = strcmp(s->user, "hookonce") != 0 ? set_user(s) : ST_OK;
+    char failure[SETUP_MESSAGE_MAX];
 
     if (status == ST_OK && has_dashboard(s))
         status = run(SETUP_ADD_DASHBOARD);
     if (status == ST_OK)
         status = run(SETUP_ENABLE_TARGET);
+    if (status == ST_OK && setup_sockets_are_outdated())
+        status = run("systemctl restart hookonce.target");
+    /* The target starts even if one of its units fails. */
+    if (status == ST_OK && setup_find_failed_socket(failure))
+        status = cmd_fail(ST_REFUSED, "%s", failure);
     if (status == ST_OK)
         setup_report("started", "hookonce.target, and enabled it at boot");
     return status;

@@ -260,7 +260,7 @@ static enum status write_snippet(const struct setup *s, const struct snippet *sn
     enum status status = buf_status(&snippet->text, ST_NOMEM);
 
     if (status == ST_OK && snippet->changed && !s->dry)
-        status = setup_write(s, snippet->kind->file, &snippet->text, 0644);
+        status = setup_write_public(s, snippet->kind->file, &snippet->text);
     if (status != ST_OK || snippet->state == SNIPPET_ABSENT)
         return status;
     if (snippet->state == SNIPPET_NEW)

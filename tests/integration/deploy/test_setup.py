@@ -405,7 +405,7 @@ class Setup(hook.Case):
         run = setup("nginx")
         self.assertEqual((run.returncode, os.path.exists(f.name)), (3, False), run)
         self.assertIn("reinstall hookonce", run.stderr)
-        os.rmdir(os.path.dirname(f.name))  # nginx's own packages have no such folder
+        shutil.rmtree(self.dir + "/etc/nginx")  # as with an nginx that was built from source
         run = setup("nginx")
         self.assertNotIn("include", run.stdout)
         self.assertIn("below \"--- hookonce\" of %s " % shipped.name, run.stdout)
