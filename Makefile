@@ -87,7 +87,7 @@ OBJ = $(patsubst %,$(B)/%.o,$(1))
 # make splits a path at its spaces, and a recipe would then write or delete elsewhere.
 refuse_space = $(foreach name,$(1),$(if $(word 2,$($(name))),$(error make $@ needs a path without spaces, but $(name) is "$($(name))")))
 
-.PHONY: all run hosting dist install uninstall deb release deps clean help
+.PHONY: all run hosting dist server install uninstall deb release deps clean help
 .DELETE_ON_ERROR:
 # No built-in rule is used, and searching them for every file takes most of an up-to-date build's time.
 MAKEFLAGS += --no-builtin-rules
@@ -212,6 +212,11 @@ $(B)/shims/%.o: $(TARBALL)/%.c Makefile
 	@mkdir -p $(@D)
 	$(COMPILE) $(ALL_CPPFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
+server: dist ## build the archives' programs into bundles that root installs on a server
+	@rm -rf $(DIST)/stage
+	@+$(SUBMAKE) install PREFIX=/usr/local DESTDIR=$(DIST)/stage >/dev/null
+	@set -e; for arch in $(ARCHS); do $(TARBALL)/server.sh $(DIST)/stage $(DIST)/$$arch; done
+
 deb: ## build a Debian package, in build/deb
 	@tests/packages.sh $(DEB_PACKAGES)
 	@httpd-conf/packaging/debian/build.sh $(B)/deb
@@ -220,7 +225,7 @@ deb: ## build a Debian package, in build/deb
 release: ## build all files of a release from the last commit, in build/release
 	@rm -rf $(B)/release
 	@httpd-conf/packaging/source.sh $(B)/release
-	@+$(SUBMAKE) dist
+	@+$(SUBMAKE) server
 	@+$(SUBMAKE) deb
 	@cp $(ARCHS:%=$(DIST)/hookonce-*[0-9]*-linux-%.tar.gz) $(B)/deb/hookonce_*.deb $(B)/sdk/packages/* $(B)/release
 	@cd $(B)/release && sha256sum -- * >SHA256SUMS && ls -1 "$$PWD"/*

@@ -171,7 +171,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                               "check the cron job or timer that sends alerts"},
     [FINDING_ARCHIVE_OUTDATED] =
         {"archive_outdated", "outdated", "archive", REMEDY_DOCTOR,
-         "look for a newer archive where you got this one, and upload its update as the guide upgrading.md describes; "
+         "look for a newer archive or server bundle where you got this one, and install it as the guide upgrading.md describes; "
          "if there is none, ask for a new build. hookonce keeps working meanwhile"},
     [FINDING_CRON_ERROR] =
         {"cron_error", "failing", "archive", REMEDY_DOCTOR,
