@@ -177,7 +177,7 @@ hosts-openssl-4 hosts-musl: hosts-%: test-deps
 	@+PYTHONPATH=tests/lib python3 -B tests/hosts/other_libraries.py $* $(B)-$*
 
 # Installs the last commit, not the working tree.
-test-boot: long-deps ## follow the guides on a clean Debian 13 with systemd and with sysvinit, and reboot it (root)
+test-boot: long-deps ## follow the guides on clean systems, and reboot them (root)
 	@tests/packages.sh git mmdebstrap systemd-container python3-aiosmtpd
 	@+$(SUBMAKE) all
 	@B=$(B) BOOT_PACKAGES="$(PACKAGES) $(DEB_PACKAGES)" HANG_SECONDS=0 pytest-3 $(or $(SUITES),tests/integration/deploy/test_boot*.py)

@@ -1,4 +1,4 @@
-"""A minimal Debian 13 that boots systemd under systemd-nspawn, or sysvinit, with no network but its own loopback."""
+"""A minimal Debian that boots systemd under systemd-nspawn, or sysvinit, with no network but its own loopback."""
 import os
 import pathlib
 import pty
@@ -27,18 +27,18 @@ class Container:
     """Has the user me, with sudo. apt can install the packages of downloads, which are cached but not installed."""
     init_packages, limits = "systemd systemd-sysv", ()
 
-    def __init__(self, downloads):
+    def __init__(self, downloads, release="trixie"):
         self.root = pathlib.Path(tempfile.mkdtemp(prefix="hookonce-boot.", dir="/var/tmp"))
-        self.downloads = downloads
+        self.downloads, self.release = downloads, release
         self.machine = self.init = None
 
     def create(self):
-        mirror = subprocess.check_output([os.path.join(hook.TESTS, "tools/mirror.sh")], text=True).strip()
+        mirror = subprocess.check_output([os.path.join(hook.TESTS, "tools/mirror.sh"), "Debian", self.release], text=True).strip()
         cache = 'APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get -qq --download-only install '
         subprocess.run(["mmdebstrap", "--quiet", "--variant=apt", "--dpkgopt=force-unsafe-io", "--skip=cleanup/apt",
                         "--include=sudo passwd " + self.init_packages, '--aptopt=Acquire::Retries "0"',
                         *("--customize-hook=" + cache + packages for packages in self.downloads),
-                        '--customize-hook=chroot "$1" useradd --create-home me', "trixie", self.root, mirror], check=True)
+                        '--customize-hook=chroot "$1" useradd --create-home me', self.release, self.root, mirror], check=True)
         (self.root / "etc/sudoers.d/me").write_text("Defaults !fqdn\nme ALL=(ALL) NOPASSWD: ALL\n")
         (self.root / "etc/hosts").write_text("127.0.0.1 localhost\n")
 
