@@ -7,14 +7,18 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define USER_NAME_MAX 64
+#define USER_NAME_MAX    64
+#define USER_OF_SERVICES "hookonce" /* in the shipped units and scripts */
 
 /* Names the user of a file: the owner, or if root owns the file, the user named like the group.
- * Returns false if there is none. */
+ * A file that the group hookonce can read is the user hookonce's, whoever edits it. Returns false
+ * if there is none. */
 bool user_of_file(const char *path, char name[USER_NAME_MAX]) MUST_CHECK;
 /* Switches to the user permanently, with groups and home directory. Returns false if the user is
  * unknown, or without the privilege. */
 bool user_become(const char *name) MUST_CHECK;
+/* For root: returns whether the user exists, and can read the file. */
+bool user_can_read(const char *name, const char *path) MUST_CHECK;
 /* Returns the home directory that the password database gives for the user of this process,
  * whatever HOME says; NULL if there is none. The text lasts until the process switches users. */
 const char *user_home(void);

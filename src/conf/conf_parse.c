@@ -196,6 +196,12 @@ static char *find_comment(char *text, const char *marks)
     return NULL;
 }
 
+/* A secret may begin with #, but hardly with # and a space. */
+static bool is_only_comment(const char *value)
+{
+    return value[0] == '#' && (value[1] == '\0' || blank_len(value + 1) > 0);
+}
+
 /* Returns a value without its surrounding quotes and its trailing comment, unless the key allows
  * these characters in its values. */
 static char *extract_value(struct conf_reader *r, const struct conf_key *key, char *text)
@@ -215,7 +221,7 @@ static char *extract_value(struct conf_reader *r, const struct conf_key *key, ch
     comment = find_comment(hashes ? value : text, "#");
     if (comment != NULL && !hashes)
         *comment = '\0';
-    else if (comment != NULL && !key->raw)
+    else if ((comment != NULL || is_only_comment(value)) && !key->raw)
         conf_note(r, r->target.line, "the # is part of this value: put comments on their own line");
     return trim_blanks(text);
 }

@@ -93,6 +93,49 @@ static const char database_sql[] =
     "SELECT format('CREATE DATABASE %I ENCODING ''UTF8'' TEMPLATE template0', $1)\n"
     " WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = $1)";
 
+/* Whether a role receives, operates and purges. An operator also receives. */
+static const char held_sets_sql[] =
+    "SELECT has_table_privilege($1, 'webhook_inbox', 'INSERT'),\n"
+    "       has_table_privilege($1, 'hookonce_queue', 'UPDATE')\n"
+    "           OR has_column_privilege($1, 'outbox', 'published_at', 'UPDATE'),\n"
+    "       has_table_privilege($1, 'webhook_inbox', 'DELETE')";
+
+/* Finds the sets of privileges that the role has been given. */
+static enum status find_held_sets(struct db *db, const char *role, unsigned *sets)
+{
+    enum { RECEIVES, OPERATES, PURGES };
+    struct db_params params = {0};
+    struct db_rows *rows;
+    enum status status;
+
+    db_text(&params, role);
+    status = db_query(db, held_sets_sql, &params, &rows);
+    if (status != ST_OK)
+        return status;
+    *sets = db_true(rows, 0, PURGES) ? ROLE_PURGE : 0;
+    if (db_true(rows, 0, OPERATES))
+        *sets |= ROLE_OPERATOR;
+    else if (db_true(rows, 0, RECEIVES))
+        *sets |= ROLE_RESPONDER;
+    db_rows_free(rows);
+    return ST_OK;
+}
+
+/* A role that has been given some of the sets gets no other: the administrator may have separated
+ * the roles. Granting its own again restores what a dropped object has lost. */
+static enum status grant(struct db *db, const char *role)
+{
+    unsigned sets = 0;
+    enum status status = find_held_sets(db, role, &sets);
+
+    if (status == ST_OK)
+        status = privileges_grant(db, sets != 0 ? sets : ROLE_OPERATOR | ROLE_PURGE, role);
+    if (status != ST_OK)
+        return cmd_db_fail(db, status);
+    setup_report("granted", "the privileges of the role %s (db/roles.sql)", role);
+    return ST_OK;
+}
+
 /* Creates or migrates the tables, and grants role its privileges unless it is NULL. The session's
  * role must be allowed to do both. */
 static enum status make_tables(const struct setup *s, struct db *db, const char *role,
@@ -120,11 +163,7 @@ static enum status make_tables(const struct setup *s, struct db *db, const char 
         status = migrate_tables(db, &cmd_migrate, (struct migrate_options){0});
     if (role == NULL || s->dry || status != ST_OK)
         return status;
-    status = privileges_grant(db, ROLE_OPERATOR | ROLE_PURGE, role);
-    if (status != ST_OK)
-        return cmd_db_fail(db, status);
-    setup_report("granted", "the privileges of the role %s (db/roles.sql)", role);
-    return ST_OK;
+    return grant(db, role);
 }
 
 /* Creates the role, the database and the tables, as the server's administrator. */

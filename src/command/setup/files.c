@@ -220,7 +220,7 @@ static enum status keep_old_secret(const struct setup *s, const char *path)
     if (!s->dry)
         status = cmd_read(path, &old);
     if (status == ST_OK && !s->dry)
-        status = setup_write(s, copy, &old, s->root ? 0640 : 0600);
+        status = setup_write_secret(s, copy, path, &old);
     if (status == ST_OK)
         setup_created(s, "%s, with the old secret; to restore it, give that file as --secret",
                       copy);
@@ -240,10 +240,10 @@ static enum status write_secret(const struct setup *s, const char *path, bool *n
     }
     status = *new ? ST_OK : keep_old_secret(s, path);
     if (status == ST_OK && !s->dry)
-        status = setup_write(s, path, &s->secret, s->root ? 0640 : 0600);
+        status = setup_write_secret(s, path, path, &s->secret);
     if (status == ST_OK)
-        setup_created(s, "%s, %sreadable only by %s", path,
-                      *new ? "" : "replacing the old secret, ", s->user);
+        setup_created(s, "%s, %s", path,
+                      *new ? "a private file with the secret" : "replacing the old secret");
     return status;
 }
 
@@ -302,12 +302,12 @@ static enum status validate(const struct setup *s, const struct buf *text)
     /* An existing endpoint's env: secret may be set for the web server only. */
     const struct conf_lookup lookup = {.need = s->existing != NULL ? CONF_NO_SECRETS
                                                                    : CONF_ALL_SECRETS};
-    char trial[CONF_PATH_MAX + 8], error[CONF_ERROR_MAX];
+    char trial[CONF_PATH_MAX + sizeof(SETUP_TEMPORARY)], error[CONF_ERROR_MAX];
     struct conf *conf = NULL;
     enum status status;
 
-    snprintf(trial, sizeof(trial), "%s.try", s->conf);
-    status = setup_write(s, trial, text, s->root ? 0640 : 0600);
+    snprintf(trial, sizeof(trial), "%s" SETUP_TEMPORARY, s->conf);
+    status = setup_write_conf(s, trial, text);
     if (status != ST_OK)
         return status;
     status = conf_load(trial, &lookup, &conf, error);
@@ -321,7 +321,7 @@ static enum status write_conf(const struct setup *s, const struct buf *text)
 {
     enum status status = validate(s, text);
 
-    return status == ST_OK ? setup_write(s, s->conf, text, s->root ? 0640 : 0600) : status;
+    return status == ST_OK ? setup_write_conf(s, s->conf, text) : status;
 }
 
 /* Reads the existing configuration as UTF-8. The text is empty if there is none. */
@@ -574,8 +574,7 @@ static enum status add_global(const struct setup *s, const char *key, const char
 
         buf_add(&text, old.data, head);
         buf_format(&text, "%s = %s\n%s", key, value, old.data + head);
-        status =
-            buf_failed(&text) ? ST_NOMEM : setup_write(s, s->conf, &text, s->root ? 0640 : 0600);
+        status = setup_write_conf(s, s->conf, &text);
     }
     buf_wipe(&old);
     buf_wipe(&text);

@@ -15,7 +15,7 @@
 
 static const struct shipped_file {
     const char *source, *path, *purpose;
-    int mode;
+    mode_t mode;
     const char *before, *after; /* what surrounds the user's name */
     bool for_shell;             /* a shell reads the name, and the web server's group */
 } files[] = {
@@ -105,7 +105,7 @@ static enum status copy(const struct setup *s, const struct shipped_file *file)
     if (status == ST_OK && file->for_shell)
         status = name_web_group(s, &text, source);
     if (status == ST_OK)
-        status = setup_write(s, file->path, &text, file->mode);
+        status = setup_write(s, file->path, &text, (gid_t)-1, file->mode);
     buf_release(&to);
     buf_release(&text);
     return status;
@@ -115,8 +115,6 @@ enum status setup_scripts(const struct setup *s)
 {
     enum status status = ST_OK;
 
-    if (!s->dry)
-        mkdir("/etc/cron.d", 0755); /* cron may be installed later; setup_write reports a failure */
     for (const struct shipped_file *f = files; status == ST_OK && f < files + ARRAY_LEN(files);
          f++) {
         if (access(f->path, F_OK) == 0)

@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 enum { PASSWORD_BYTES = 16, USERS_MAX = 1 << 20 };
@@ -66,8 +65,7 @@ static enum status write_users(const struct setup *s, const struct buf *users)
     char name[USER_NAME_MAX];
     const struct group *group = getgrnam(setup_web_group(s, name));
 
-    return setup_write_as(s, WEB_USERS, users,
-                          (struct setup_owner){0, group != NULL ? group->gr_gid : 0, 0640});
+    return setup_write(s, WEB_USERS, users, group != NULL ? group->gr_gid : 0, 0640);
 }
 
 static enum status create_login(const struct setup *s, struct buf *users)
@@ -86,14 +84,12 @@ static enum status create_login(const struct setup *s, struct buf *users)
     return status;
 }
 
-/* The dashboard reads the file as its owner, unless it runs in the web server's group. */
+/* The dashboard reads the file as its owner. */
 static enum status share_with_dashboard(const struct setup *s)
 {
     const struct passwd *user = getpwnam(s->user);
-    struct stat file;
 
-    if (user == NULL || (stat(WEB_USERS, &file) == 0 && file.st_gid == user->pw_gid) ||
-        chown(WEB_USERS, user->pw_uid, (gid_t)-1) == 0)
+    if (user == NULL || chown(WEB_USERS, user->pw_uid, (gid_t)-1) == 0)
         return ST_OK;
     return cmd_fail(ST_IO, "cannot give %s to the user %s: %s", WEB_USERS, s->user,
                     strerror(errno));
@@ -110,7 +106,7 @@ enum status setup_login(const struct setup *s)
         setup_created(s, "the dashboard login %s in %s", s->login, WEB_USERS);
     else if (status == ST_OK)
         status = create_login(s, &users);
-    if (status == ST_OK && !s->dry)
+    if (status == ST_OK && !s->dry && !user_can_read(s->user, WEB_USERS))
         status = share_with_dashboard(s);
     buf_release(&users);
     return status;

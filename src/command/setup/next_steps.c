@@ -17,7 +17,7 @@ static void print_enabling(const struct setup *s, const struct snippet *snippet)
     if (snippet->state == SNIPPET_ABSENT)
         printf("   copy the part below \"--- hookonce\" of %s into the configuration of %s\n",
                installed_file(SNIPPET_EXAMPLES, source, path) ? path : source, s->server->name);
-    else if (snippet->kind->enable != NULL)
+    else if (snippet->kind->enable != NULL && !setup_is_in_use(s, snippet))
         printf("   sudo %s\n", snippet->kind->enable);
 }
 

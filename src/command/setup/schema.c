@@ -67,7 +67,7 @@ enum status setup_warn_of_dump(struct db *db)
     return ST_OK;
 }
 
-/* Returns whether setup_write can replace the file without changing who may read it. */
+/* A web page must not edit a file that other users rely on. */
 static bool is_own_file(const char *path)
 {
     struct stat st;

@@ -265,10 +265,21 @@ const struct web_server *web_server_of(const char *conf_path)
     return strcmp(conf_path, "/etc/hookonce.conf") == 0 ? web_server_configured() : NULL;
 }
 
+/* Returns the end of a path, as in snippets/hookonce.conf. The name alone may also be that of
+ * hookonce's own configuration. */
+static const char *with_last_directory(const char *path)
+{
+    const char *start = strrchr(path, '/');
+
+    while (start[-1] != '/')
+        start--;
+    return start;
+}
+
 bool web_server_uses(const struct web_server *server, const struct web_snippet *snippet,
                      const char *socket)
 {
-    const bool included = server_mentions(server, strrchr(snippet->file, '/')) ||
+    const bool included = server_mentions(server, with_last_directory(snippet->file)) ||
                           server_mentions(server, "/hookonce*");
 
     return server_mentions(server, socket) || (included && file_mentions(snippet->file, socket));

@@ -14,7 +14,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define SETUP_DRAIN        "20s" /* the value of drain for a forward without a daemon */
+#define SETUP_DRAIN        "20s"     /* the value of drain for a forward without a daemon */
+#define SETUP_TEMPORARY    ".setup~" /* ends the names of setup's own files, unlike a draft's */
 #define SETUP_SCHEMA_MAX   64
 #define SETUP_PACKAGES_MAX 64
 #define SETUP_MESSAGE_MAX  (2 * CONF_PATH_MAX)
@@ -177,6 +178,8 @@ const char *setup_start_obstacle(const struct setup *s) MUST_CHECK;
 /* Starts the services, tests and reloads the web server, and runs doctor. */
 enum status setup_start(const struct setup *s) MUST_CHECK;
 
+/* Returns whether the server uses the snippet, because it is enabled or a site includes it. */
+bool setup_is_in_use(const struct setup *s, const struct snippet *snippet) MUST_CHECK;
 /* Prints how to enable the web server's snippets. */
 void setup_print_enabling(const struct setup *s);
 /* Prints the steps of a usable endpoint that declares a rule. Returns the next step's number. */
@@ -185,21 +188,20 @@ int setup_print_rule_steps(const struct setup *s, const struct conf *conf,
 /* Prints the remaining steps. conf: from setup_load_conf. */
 void setup_print_next_steps(const struct setup *s, const struct conf *conf);
 
-/* Writes a file atomically. Unless the mode is world-readable, only s->user can read it. Reports
- * failures. */
+/* These write a file atomically, and report failures. A file that exists keeps its owner, group and
+ * mode. */
+
+/* A new file gets this mode and group; -1 is the process's. Its directory may be missing. */
 enum status setup_write(const struct setup *s, const char *path, const struct buf *text,
-                        int mode) MUST_CHECK;
-/* Likewise for a world-readable file, whose directory may be missing. */
+                        gid_t group, mode_t mode) MUST_CHECK;
+/* A new file is world-readable. */
 enum status setup_write_public(const struct setup *s, const char *path,
                                const struct buf *text) MUST_CHECK;
-
-struct setup_owner {
-    uid_t user; /* -1: the process's, likewise for the group */
-    gid_t group;
-    mode_t mode;
-};
-/* Likewise, with exactly this owner and mode. */
-enum status setup_write_as(const struct setup *s, const char *path, const struct buf *text,
-                           struct setup_owner owner) MUST_CHECK;
+/* Writes the configuration, or a copy with its readers. A new one is private to s->user. */
+enum status setup_write_conf(const struct setup *s, const char *path,
+                             const struct buf *text) MUST_CHECK;
+/* The file gets the readers of model, or else of the configuration, but is never world-readable. */
+enum status setup_write_secret(const struct setup *s, const char *path, const char *model,
+                               const struct buf *text) MUST_CHECK;
 
 #endif

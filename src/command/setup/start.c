@@ -10,6 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define USER_DROP_IN SETUP_DROP_INS "/user.conf"
+
 enum { RELOAD_MS = 15000, POLL_MS = 200 };
 
 /* Shows a command's output only if it fails. */
@@ -31,22 +33,38 @@ static enum status control(enum service_action action, const char *name)
     return run(service_command(action, name, false, command));
 }
 
+/* A drop-in that names the user stays as it is, because it may have further settings. */
 static enum status set_user(const struct setup *s)
 {
-    struct buf text;
-    enum status status;
+    char line[USER_NAME_MAX + sizeof("\nUser=\n")];
+    struct buf old = {0}, text;
+    enum status status = access(USER_DROP_IN, F_OK) == 0 ? cmd_read(USER_DROP_IN, &old) : ST_OK;
 
+    snprintf(line, sizeof(line), "\nUser=%s\n", s->user);
     buf_init(&text, CONF_PATH_MAX);
-    buf_format(&text, "[Service]\nUser=%s\nGroup=\n", s->user);
-    status = setup_write_public(s, SETUP_DROP_INS "/user.conf", &text);
+    buf_format(&text, "[Service]%sGroup=\n", line);
+    if (status == ST_OK && (old.len == 0 || strstr(old.data, line) == NULL))
+        status = setup_write_public(s, USER_DROP_IN, &text);
+    buf_release(&old);
     buf_release(&text);
     return status;
 }
 
-/* Also true if an earlier run has created the dashboard without starting it. */
-static bool has_dashboard(const struct setup *s)
+bool setup_is_in_use(const struct setup *s, const struct snippet *snippet)
 {
-    return s->login != NULL || s->dashboard.state == SNIPPET_EXACT;
+    const char *socket = snippet == &s->dashboard ? WEB_DASHBOARD_SOCKET : WEB_RESPONDER_SOCKET;
+
+    return web_server_uses(s->server, snippet->kind, socket);
+}
+
+/* An earlier run may have created the dashboard without starting anything. But if the server uses
+ * only the responder, the administrator has turned the dashboard off. */
+static bool wants_dashboard(const struct setup *s)
+{
+    if (s->login != NULL)
+        return true;
+    return s->dashboard.state == SNIPPET_EXACT &&
+           (setup_is_in_use(s, &s->dashboard) || !setup_is_in_use(s, &s->responder));
 }
 
 static enum status start_units(const struct setup *s)
@@ -54,7 +72,7 @@ static enum status start_units(const struct setup *s)
     enum status status = strcmp(s->user, "hookonce") != 0 ? set_user(s) : ST_OK;
     char failure[SETUP_MESSAGE_MAX];
 
-    if (status == ST_OK && has_dashboard(s))
+    if (status == ST_OK && wants_dashboard(s))
         status = run(SETUP_ADD_DASHBOARD);
     if (status == ST_OK)
         status = run(SETUP_ENABLE_TARGET);
@@ -87,13 +105,14 @@ static bool is_disabled(const struct snippet *snippet)
            access(snippet->kind->link, F_OK) != 0;
 }
 
-/* A snippet that fails the server's test is disabled again, or the next restart would fail. */
-static enum status enable_snippet(const struct web_server *server, const struct snippet *snippet)
+/* Enabling a snippet puts it on every site, so one that a site includes stays disabled. A snippet
+ * that fails the server's test is disabled again, or the next restart would fail. */
+static enum status enable_snippet(const struct setup *s, const struct snippet *snippet)
 {
     const struct web_snippet *kind = snippet->kind;
     enum status status;
 
-    if (!is_disabled(snippet))
+    if (!is_disabled(snippet) || setup_is_in_use(s, snippet))
         return ST_OK;
     if (snippet->state == SNIPPET_OTHER) {
         setup_report("warning", "%s stays disabled, because it may take URLs from your sites",
@@ -102,7 +121,7 @@ static enum status enable_snippet(const struct web_server *server, const struct 
     }
     status = run(kind->enable);
     if (status == ST_OK)
-        status = run(server->test);
+        status = run(s->server->test);
     if (status != ST_OK && unlink(kind->link) == 0)
         (void)cmd_fail(status, "%s is disabled again", kind->file);
     return status;
@@ -111,14 +130,17 @@ static enum status enable_snippet(const struct web_server *server, const struct 
 static enum status reload_server(const struct setup *s)
 {
     const struct web_server *server = s->server;
+    const bool with_dashboard = wants_dashboard(s); /* before the responder is enabled */
     enum status status = run(server->test);
 
     if (status == ST_OK && server->modules != NULL)
         status = run(server->modules);
     if (status == ST_OK)
-        status = enable_snippet(server, &s->responder);
-    if (status == ST_OK && has_dashboard(s))
-        status = enable_snippet(server, &s->dashboard);
+        status = enable_snippet(s, &s->responder);
+    if (status == ST_OK && with_dashboard)
+        status = enable_snippet(s, &s->dashboard);
+    else if (status == ST_OK && s->dashboard.state == SNIPPET_EXACT)
+        setup_report("note", "the dashboard stays off; add --login NAME to turn it on");
     if (status != ST_OK)
         return cmd_fail(status,
                         "%s was not reloaded: correct its configuration, then run sudo hookonce "

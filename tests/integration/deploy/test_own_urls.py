@@ -155,12 +155,44 @@ class Apache(OwnUrls, hook.Case):
             self.web.restart()
             self.assertEqual([self.web.request("/hooks/events", "--anyauth", "-u", user)[0] for user in (login, "admin:x")], [200, 401], rules)
 
+    def imitate_systemd(self):
+        """This server has no systemd, so its commands do nothing."""
+        self.web.run("mkdir -p /run/systemd/system; ln -s /bin/true bin/systemctl; install -D /dev/null /etc/systemd/system/hookonce.target")
+
+    def test_start_keeps_a_restricted_dashboard(self):
+        """First one site includes it, and then none. Only a new login turns it on again."""
+        self.start(self.set_up())
+        self.imitate_systemd()
+        enabled, logins = "ls /etc/apache2/conf-enabled | grep hookonce", "stat -c '%U:%G %a' /etc/hookonce.users " + self.snippet
+        self.web.run("a2disconf hookonce-page; chown daemon /etc/hookonce.users; chmod 660 /etc/hookonce.users; chmod 600 " + self.snippet)
+        readers = self.web.run(logins)
+        self.web.write("/etc/apache2/sites-enabled/staff.conf", "<VirtualHost *:8080>\nInclude conf-available/hookonce-page.conf\n</VirtualHost>\n")
+        self.assertIn("reloaded", self.set_up("--start", "--login", "anna", "--provider", "github", "--path", "/hookonce/github", code=None))
+        self.assertIn("changed", self.set_up("--provider", "paddle"))
+        self.web.run("rm /etc/apache2/sites-enabled/staff.conf")
+        self.assertEqual((self.web.run(enabled), self.web.run(logins)), ("hookonce.conf\n", readers))
+        self.web.restart()
+        self.assertIn("the dashboard stays off", self.set_up("--start", code=None))
+        self.assertEqual(self.web.run(enabled), "hookonce.conf\n")
+        self.set_up("--start", "--login", "anna", code=None)
+        self.assertIn("hookonce-page.conf", self.web.run(enabled))
+
+    def test_a_purged_package_spares_an_installation_from_source(self):
+        """dpkg deletes the snippet, as a file of the package."""
+        self.start(self.set_up("--endpoint", "billing"))
+        files = "cat /etc/hookonce.* /etc/apache2/conf-enabled/hookonce*"
+        before = self.web.run(files)
+        self.web.run("mount -t tmpfs tmpfs /usr/local; mkdir /usr/local/bin; ln -s $PWD/bin/hookonce /usr/local/bin\n"
+                     "sh {0}.prerm remove; sh {0}.postrm remove; rm {1}; sh {0}.postrm purge"
+                     .format(shlex.quote(hook.ROOT + "/httpd-conf/packaging/debian/hookonce"), self.snippet))
+        self.assertEqual(self.web.run(files), before)
+
     def test_start_leaves_a_wide_snippet_disabled(self):
-        """An earlier package has left a snippet that takes all of /webhooks. This server has no systemd, so its commands do nothing."""
+        """An earlier package has left a snippet that takes all of /webhooks."""
         before = self.responses()
         wide = pathlib.Path(hook.ROOT, "httpd-conf/apache-proxy-fcgi.conf").read_text().split("# --- hookonce\n")[1] + "# my edit\n"
         self.web.write(self.snippet, wide)
-        self.web.run("mkdir -p /run/systemd/system; ln -s /bin/true bin/systemctl")
+        self.imitate_systemd()
         self.assertRegex(self.set_up("--start", code=1), "(?s)%s stays disabled.*passes no webhooks to hookonce yet: move" % self.snippet)
         self.assertEqual(self.web.run("test ! -e /etc/apache2/conf-enabled/hookonce.conf; cat " + self.snippet), wide)
         self.web.restart()

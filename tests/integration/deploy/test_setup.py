@@ -193,6 +193,57 @@ class Setup(hook.Case):
         run("--user=nobody")
         run("--provider", "github")
 
+    def readers(self, name):
+        path = os.path.join(self.dir, name)
+        st = os.stat(path)
+        return st.st_uid, st.st_gid, stat.S_IMODE(st.st_mode), {key: os.getxattr(path, key) for key in os.listxattr(path)}
+
+    def test_files_keep_their_readers(self):
+        """A new secret gets the configuration's readers, and an old secret's copy those of the original."""
+        self.setup("--secret", "env:SECRET")
+        subprocess.run(["setfacl", "-m", "u:daemon:r", self.conf], check=True)
+        os.chmod(self.conf, 0o660)
+        shutil.chown(self.dir + "/hookonce.stripe.secret", "nobody")
+        conf, secret = self.readers("hookonce.conf"), self.readers("hookonce.stripe.secret")
+        self.env["SECRET"] = "whsec_another_one"
+        self.setup("--secret", "env:SECRET", "--provider", "github")
+        self.setup("--secret", "env:SECRET", "--endpoint", "stripe")
+        self.assertEqual([self.readers("hookonce." + name) for name in ("conf", "github.secret", "stripe.secret", "stripe.old-1.secret")],
+                         [conf, conf, secret, secret])
+
+    def test_only_a_configuration_stays_world_readable(self):
+        self.setup("--secret", "env:SECRET")
+        os.chmod(self.conf, 0o644)
+        self.setup("--secret", "env:SECRET", "--provider", "github")
+        self.assertEqual([self.readers("hookonce." + name)[2] for name in ("conf", "github.secret")], [0o644, 0o640])
+
+    def test_a_file_that_only_root_can_read_gets_the_services_group(self):
+        self.setup("--secret", "env:SECRET")
+        os.chown(self.conf, 0, 0)
+        self.setup("--secret", "env:SECRET", "--provider", "github")
+        self.deliver(PAYMENT, "processed", path=PROVIDER, **self.installed)
+
+    def test_drafts_stay(self):
+        drafts = [pathlib.Path(self.dir, "hookonce." + name) for name in ("conf.new", "conf.try", "stripe.secret.new")]
+        for draft in drafts:
+            draft.write_text("mine")
+        self.setup("--secret", "env:SECRET")
+        self.assertEqual([draft.read_text() for draft in drafts], ["mine"] * 3)
+        self.assertEqual(len(os.listdir(self.dir)), 5)
+
+    def test_a_restricted_role_gets_no_further_privileges(self):
+        self.setup("--secret", "env:SECRET")
+        url = self.url() + " user=postgres"
+        granted = ("SELECT table_name, column_name, privilege_type FROM information_schema.column_privileges WHERE grantee = 'www-data' UNION"
+                   " SELECT table_name, '', privilege_type FROM information_schema.table_privileges WHERE grantee = 'www-data' ORDER BY 1, 2, 3")
+        for variable, provider in ("responder", "github"), ("role", "shopify"):
+            hook.psql(url, 'DROP OWNED BY "www-data"')
+            subprocess.run(["psql", "-qX", "-v", variable + "=www-data", "-d", url, "-f", os.path.join(hook.ROOT, "db/roles.sql")], check=True)
+            before = hook.psql(url, granted)
+            hook.psql(url, 'REVOKE INSERT ON ledger_entries FROM "www-data"')  # as after a repair
+            self.setup("--secret", "env:SECRET", "--provider", provider)
+            self.assertEqual(hook.psql(url, granted), before)
+
     def test_beside_any(self):
         """An endpoint that takes every path is not the one to be made."""
         with open(self.conf, "w") as f:

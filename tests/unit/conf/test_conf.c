@@ -1035,6 +1035,17 @@ Test(conf, as_people_type)
     }
 }
 
+Test(conf, a_comment_in_place_of_a_secret_gets_a_note)
+{
+    struct conf *comment = load("database = host=h\n" ENDPOINT "secret =  # from the settings\n");
+    struct conf *secret = load("database = host=h\n" ENDPOINT "secret = #k8Jq2mZx0v7Lp4\n");
+
+    cr_expect_not_null(strstr(comment->notes, "the # is part of this value"));
+    cr_expect(secret->notes == NULL || strstr(secret->notes, "the # is") == NULL);
+    conf_free(comment);
+    conf_free(secret);
+}
+
 /* Guards guarantee 10: what a # or a quotation mark was a part of in the first release, it is a
  * part of today. */
 Test(conf, marks_that_belong_to_a_value)
