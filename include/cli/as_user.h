@@ -14,4 +14,8 @@ void as_user_config(const char *path);
  * Returns when there is no such user, or when the program does not run as root. */
 void as_user_again(void);
 
+/* Warns root if the services cannot read /etc/hookonce.conf because it has lost their group, as a
+ * copy of it does. */
+void as_user_check_group(void);
+
 #endif

@@ -1,3 +1,4 @@
+#include "cli/as_user.h"
 #include "cli/cmd.h"
 #include "common/user.h"
 #include "conf/paste_error.h"
@@ -188,6 +189,7 @@ static enum status print_conf(struct command *c)
     else
         status = report(c->conf, &view);
     conf_free(view.conf);
+    as_user_check_group();
     return status;
 }
 

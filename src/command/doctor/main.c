@@ -1,3 +1,4 @@
+#include "cli/as_user.h"
 #include "cli/cmd.h"
 #include "common/audience.h"
 #include "common/user.h"
@@ -24,6 +25,7 @@ static enum status switch_user(struct doctor *d, const struct command *c, const 
                       "you may not read %s: run the command with sudo", path);
     if (geteuid() != 0)
         return ST_OK;
+    as_user_check_group();
     if (name == NULL && user_of_file(path, found))
         name = found;
     if (name != NULL && !user_become(name))

@@ -45,7 +45,7 @@ class Moves(releases.Old):
         hook.psql(self.server, "ALTER DATABASE %s RENAME TO billing" % self.db.name)
         self.db.name, self.db.url = "billing", self.server.replace("dbname=postgres", "dbname=billing")
         self.rows_before = self.rows(self.db.url)
-        for name in ("billing", "restored"):
+        for name in ("billing", "billing_new"):
             self.addCleanup(hook.psql, self.other, "DROP DATABASE IF EXISTS %s WITH (FORCE)" % name)
         os.symlink(hook.ROOT + "/db", self.dir + "/db")
 
@@ -84,7 +84,7 @@ class Moves(releases.Old):
         here, there = commands.split("createdb")
         self.run_told(here, self.server)
         self.run_told("createdb" + there, self.other)
-        return self.other.replace("dbname=postgres", "dbname=restored")
+        return self.other.replace("dbname=postgres", "dbname=billing_new")
 
     def test_dump(self):
         """Dumped and restored, and used by the role that was given its rights."""
@@ -99,7 +99,7 @@ class Moves(releases.Old):
     def test_dump_for_another_owner(self):
         self.assertIn("`createdb -O hooks_owner` and `pg_restore --role=hooks_owner`", guides.read("backup"))
         url = self.restore(("createdb", "createdb -O hooks_owner"), ("pg_restore", "pg_restore --role=hooks_owner"),
-                           (":///restored", "://hooks_owner@/restored"))
+                           (":///billing_new", "://hooks_owner@/billing_new"))
         self.assertEqual(hook.psql(url, "SELECT DISTINCT tableowner FROM pg_tables WHERE schemaname = 'public'"), [("hooks_owner",)])
         self.assertGoesOn(url.replace("user=postgres", "user=hooks_owner"))
 

@@ -15,6 +15,8 @@ from receiver import Receiver
 PRELUDE = """sudo() { [ "$1" != -u ] || shift 2; "$@"; }
 systemctl() { [ "$*" != 'start hookonce-dispatch' ] || hookonce dispatch --drain 2>/dev/null; }
 """
+# The endpoint and the forward have the same name as the database.
+DATABASE_NAME = r"billing(?=_|'|\")|(?<=-d )billing|(?<=DATABASE )billing"
 
 
 @hook.slow
@@ -27,10 +29,10 @@ class Recovery(Forward):
         self.addCleanup(self.api.close)
         self.directory = pathlib.Path(hook._scratch, self.db.name + ".recovery")
         self.directory.mkdir()
-        self.restored = self.db.name + "_restored"
-        hook.psql(hook.CONNINFO, "CREATE ROLE %s" % self.restored)
-        self.addCleanup(hook.psql, hook.CONNINFO, "DROP ROLE %s" % self.restored)
-        self.addCleanup(hook.psql, hook.CONNINFO, "DROP DATABASE IF EXISTS %s WITH (FORCE)" % self.restored)
+        self.role = self.db.name + "_role"
+        hook.psql(hook.CONNINFO, "CREATE ROLE %s" % self.role)
+        self.addCleanup(hook.psql, self.db.url, "DROP OWNED BY {0}; DROP ROLE {0}".format(self.role))
+        self.addCleanup(hook.psql, hook.CONNINFO, "DROP DATABASE IF EXISTS %s_old WITH (FORCE)" % self.db.name)
 
     def site(self, *keys):
         self.write_conf("%sapi = %s\napi_key = rk_test_1\nforward = billing\n%s" % (STRIPE, self.api.url, self.sink("billing", "once = on", *keys)))
@@ -49,24 +51,21 @@ class Recovery(Forward):
         self.dispatch()
 
     def follow(self, commands):
-        for word, own in (("'2026-12-26 02:50Z'", "1h"), ("/usr/local/share/doc/hookonce", hook.ROOT), ("-d billing", "-d " + self.db.name),
-                          ("=hookonce ", "=%s " % self.restored), ("replay", "replay --yes")):
+        for word, own in (("'2026-12-26 02:50Z'", "1h"), ("/usr/local/share/doc/hookonce", hook.ROOT), ("=hookonce ", "=%s " % self.role),
+                          ("replay", "replay --yes")):
             commands = commands.replace(word, own)
         env = hook.environment(HOOKONCE_CONF=self.conf, PGHOST=re.search(r"host=(\S+)", self.db.url)[1], PGUSER="postgres",
                                PATH=hook.BUILD + ":" + os.environ["PATH"])
-        run = subprocess.run(["sh", "-eu"], input=PRELUDE + re.sub(r"(?<!-)\brestored\b", self.restored, commands), env=env,
+        run = subprocess.run(["sh", "-eu"], input=PRELUDE + re.sub(DATABASE_NAME, self.db.name, commands), env=env,
                              cwd=self.directory, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.assertEqual(run.returncode, 0, run.stdout)
         return run.stdout
 
     def restore_inbox(self, rebuilt=False):
         """Steps 1 to 4. Returns step 5."""
-        stop, restore, restart, reconcile, start = guides.blocks("backup", "hookonce's database was restored or rebuilt")
+        stop, restore, rename, reconcile, start = guides.blocks("backup", "hookonce's database was restored or rebuilt")
         self.follow(stop + (re.sub(".*pg_restore.*\n", "", restore) if rebuilt else restore))
-        url, self.db.url = self.db.url, self.db.url.replace(self.db.name, self.restored)
-        self.site(*self.keys)
-        self.db.url = url
-        self.follow(restart + reconcile.strip() + " --type order.paid" * rebuilt)
+        self.follow(rename + reconcile.strip() + " --type order.paid" * rebuilt)
         return start
 
     def test_the_application(self):
@@ -89,8 +88,7 @@ class Recovery(Forward):
         self.assertEqual(list(self.marks.values()), ["before", "retried", "after", "new"])
 
     def test_the_inbox(self):
-        self.keys = ["latest = on"]
-        self.site(*self.keys)
+        self.site("latest = on")
         self.failing = {"active"}
         self.arrive("created")
         self.arrive("active")
@@ -103,8 +101,7 @@ class Recovery(Forward):
         self.assertEqual([request.headers["Hookonce-Event-Id"] for request in self.app.requests[-2:]], ["cancelled"] * 2)
 
     def test_both_with_a_rebuilt_inbox(self):
-        self.keys = ["order = all"]
-        self.site(*self.keys)
+        self.site("order = all")
         self.arrive("before")
         backup = dict(self.marks)
         self.arrive("after")

@@ -1,0 +1,87 @@
+"""An owner follows Going to production, and one day Backup and recovery. The site then works, and so does its daily backup."""
+import json
+import re
+import shutil
+import time
+import unittest
+
+import first_hour
+import guides
+import hook
+import private_server
+
+RESTORE = "hookonce's database was restored or rebuilt"
+# Stripe's API, whose list of events is a file.
+API = "mkdir -p api/v1; echo '%s' >api/v1/events; setsid python3 -m http.server -b 127.0.0.1 -d api 3001 >/dev/null 2>&1 &"
+API_KEYS = "api = http://127.0.0.1:3001\napi_key = file:/etc/hookonce.billing.key\n"
+
+
+def event(name):
+    return json.dumps({**json.loads(hook.paid(name, "in_" + name)), "object": "event", "created": int(time.time())})
+
+
+@hook.slow
+@unittest.skipUnless(private_server.is_possible(), "needs the right to mount, and a build without sanitizers")
+class AfterARestore(unittest.TestCase):
+    def setUp(self):
+        self.host = self.install()
+        said = self.host.run("echo %s >secret; hookonce setup --yes --start --endpoint billing --path %s --secret file:secret"
+                             % (hook.SECRET, first_hour.PATH))
+        self.login = "%s:%s" % re.search(first_hour.LOGIN, said).groups()
+        self.host.run("echo rk_live_1 | install -m 640 -g hookonce /dev/stdin /etc/hookonce.billing.key; printf '%s' >>/etc/hookonce.conf" % API_KEYS)
+        self.deliver("evt_before", "processed")
+        self.host.run("".join(guides.blocks("production", "Back up the database")[:2]))
+        self.host.run("cp /var/backups/hookonce/day-*.dump billing.dump; cp /etc/hookonce* .")
+        self.deliver("evt_lost", "processed")
+
+    def install(self):
+        host = private_server.PrivateServer()
+        self.addCleanup(host.remove)
+        host.run("make -s -C hookonce install")
+        return host
+
+    def deliver(self, name, outcome):
+        body = event(name).encode()
+        self.assertEqual(self.host.curl(first_hour.PATH, "-H", "Stripe-Signature: " + hook.sign(body), "--data-binary", body),
+                         (200, '{"outcome":"%s"}\n' % outcome))
+
+    def restore(self):
+        """Steps 2 to 4. This server has no dispatcher to stop."""
+        _, restore, rename, reconcile, _ = guides.blocks("backup", RESTORE)
+        self.host.run(restore + rename)
+        self.host.run(API % ('{"has_more": false, "data": [%s]}' % event("evt_lost")))
+        hook.wait_for(lambda: "has_more" in self.host.run("curl -s http://127.0.0.1:3001/v1/events", code=None), 60, "the API")
+        self.host.run(reconcile.replace("'2026-12-26 02:50Z'", "1h"))
+
+    def check_goes_on(self):
+        for name, outcome in ("evt_before", "duplicate"), ("evt_lost", "duplicate"), ("evt_later", "processed"):
+            self.deliver(name, outcome)
+        self.assertIn("evt_later", self.host.curl("/hookonce/dashboard/events", "-u", self.login)[1])
+        self.assertIn("evt_later", self.host.run('/etc/cron.daily/hookonce-backup; pg_restore -f - "$(ls -t /var/backups/hookonce/day-* | head -n 1)"'))
+
+    def test_on_the_same_server(self):
+        """Pasting the guides' blocks once more does no harm."""
+        self.restore()
+        self.check_goes_on()
+        self.host.run(guides.blocks("backup", RESTORE)[2], code=1)
+        self.host.run(guides.blocks("production", "Back up the database")[1])
+        self.deliver("evt_later", "duplicate")
+
+    def test_on_a_new_server(self):
+        old, self.host = self.host, self.install()
+        for file in old.path(old.env["HOME"]).iterdir():
+            if file.name.startswith(("hookonce.", "billing.")):
+                shutil.copyfile(file, self.host.path(self.host.env["HOME"], file.name))
+        prepare, start = guides.blocks("backup", "Restore on a new server")
+        self.assertIn("/etc/hookonce.billing.key", self.host.run(prepare, code=3))
+        self.host.run("install -m 640 -g hookonce hookonce.billing.key /etc")
+        self.restore()
+        self.host.run(start + guides.blocks("production", "Back up the database")[0])
+        self.check_goes_on()
+
+    def test_a_copied_configuration_is_named_with_its_fix(self):
+        self.host.run("rm /etc/hookonce.conf; install -m 640 hookonce.conf /etc")
+        for command in "config", "doctor", "status":
+            fix, = re.findall(r"/etc/hookonce.conf lacks the services' group. Run (.*), and then", self.host.run("hookonce " + command, code=None))
+        self.assertNotIn("warning", self.host.run(fix + "; hookonce config; hookonce list"))
+        self.assertIn("evt_lost", self.host.run("chown nobody /etc/hookonce.conf; hookonce list"))  # an editor's file, in the services' group
