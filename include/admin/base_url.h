@@ -1,8 +1,9 @@
 /* base_url.h: tests whether each endpoint's URL below base_url still leads to hookonce, and keeps
- * the results for the health check. A URL is tested periodically only after it has been seen to
- * work, because a URL that never did may belong to an application. The request is that of
- * provider/url_check.h. The results are a file in the alerts' state directory, so nothing here
- * uses the database. Times are in seconds since 1970. */
+ * the results for the health check. An endpoint is tested periodically only after it has been
+ * reached, because a URL that never worked may belong to an application. From then on, the tests
+ * follow its URL in the configuration. The request is that of provider/url_check.h. The results are
+ * a file in the alerts' state directory, so nothing here uses the database. Times are in seconds
+ * since 1970. */
 #ifndef HOOKONCE_ADMIN_BASE_URL_H
 #define HOOKONCE_ADMIN_BASE_URL_H
 
@@ -12,7 +13,7 @@
 
 struct base_url_result {
     char endpoint[CONF_NAME_MAX + 1];
-    int64_t url;           /* a digest: the result holds only for this URL */
+    int64_t url;           /* a digest of the URL that was tested last */
     int64_t checked_at;    /* of the latest test */
     int64_t failing_since; /* of the first failure in a row; 0: the latest test has passed */
     int64_t is_lasting;    /* 1: the failure has recurred, and is reported */

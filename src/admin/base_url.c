@@ -76,13 +76,13 @@ static bool write_url(const struct conf *conf, const struct conf_endpoint *e,
     return !is_route(conf, url_join(conf->base_url, e->path, url));
 }
 
-/* Returns the endpoint of a result, and writes its URL. NULL: that is no longer the result's. */
+/* Returns the endpoint of a result, and writes its URL. NULL: it must not be tested. */
 static const struct conf_endpoint *
 endpoint_of(const struct conf *conf, const struct base_url_result *result, char url[URL_JOINED_MAX])
 {
     const struct conf_endpoint *e = conf_endpoint(conf, result->endpoint);
 
-    return write_url(conf, e, url) && result->url == (uint32_t)digest_quick(url) ? e : NULL;
+    return write_url(conf, e, url) ? e : NULL;
 }
 
 /* One test. */
@@ -121,6 +121,7 @@ static void test_url(const struct conf_endpoint *e, const char *url, struct base
 
     if (!responds)
         response.code = 0;
+    result->url = (uint32_t)digest_quick(url);
     result->checked_at = clock_wall();
     result->status = response.code;
     if (own == ST_SIG_MISSING || own == ST_EVENT_ID) {
@@ -167,7 +168,6 @@ void base_url_prove(const struct conf *conf)
         if (!write_url(conf, e, url))
             continue;
         snprintf(result.endpoint, sizeof(result.endpoint), "%s", e->name);
-        result.url = (uint32_t)digest_quick(url);
         test_url(e, url, &result);
         if (result.status == 0) /* the other endpoints have the same server */
             return;
@@ -178,12 +178,14 @@ void base_url_prove(const struct conf *conf)
 
 /* For the periodic checks. */
 
-/* These statuses are what a webhook route gives to an unsigned request. */
-static bool is_paused(const struct base_url_result *result)
+/* These statuses are what a webhook route gives to an unsigned request. A changed URL is tested at
+ * once. */
+static bool is_paused(const struct base_url_result *result, const char *url)
 {
     const int64_t status = result->status;
 
     return result->is_lasting && (status / 100 == 2 || status == 400 || status == 422) &&
+           result->url == (uint32_t)digest_quick(url) &&
            llabs(clock_wall() - result->checked_at) < PAUSE_SECONDS;
 }
 
@@ -212,7 +214,7 @@ static void test_in_turn(const struct conf *conf, struct alert_list *results)
         char url[URL_JOINED_MAX];
         const struct conf_endpoint *e = endpoint_of(conf, result, url);
 
-        if (e != NULL && !is_paused(result))
+        if (e != NULL && !is_paused(result, url))
             test_url(e, url, result);
     }
 }

@@ -328,8 +328,8 @@ check_responder() { # HTACCESS
     tries=$(cat $state/tries 2>/dev/null)
     [ "${tries:-0}" -lt 10 ] || is_due responder-url 3600 || return 0
     check_exemption "$1" && admit_large_events "$1" && return
+    echo $((${tries:-0} + 1)) >$state/tries || return
     [ -n "$tries" ] || report_unchecked_exemption "$1"
-    echo $((${tries:-0} + 1)) >$state/tries
 }
 
 # Nothing else would report a web program that cannot start.
@@ -447,15 +447,6 @@ advise_on_program() { # FILE
     fi
 }
 
-# After each change of the configuration, and then hourly until it succeeds. The alerts then go on testing base_url.
-prove_base_url() {
-    digest=$(sha1sum 2>/dev/null <"${HOOKONCE_CONF:-.hookonce.conf}")
-    [ "$(cat $state/proven 2>/dev/null)" != "$digest" ] || return 0
-    is_due proof 3600 || [ "$(cat $state/unproven 2>/dev/null)" != "$digest" ] || return 0
-    printf '%s\n' "$digest" >$state/unproven
-    [ "$(ask 0)" != ok ] || printf '%s\n' "$digest" >$state/proven
-}
-
 # A failure is reported only if the next check repeats it, because the database may have been restarting.
 purge() { # OPTION...
     if result=$(bin/hookonce purge "$@" 2>&1 >/dev/null); then rm -f $state/purge-failed; else : >$state/purge-failed; fi
@@ -487,6 +478,9 @@ if [ "$(pwd -P)" != "$(cd && pwd -P)" ]; then
     exit 1
 fi
 create_state
+# The errors of single steps go to the log. An account over its quota would get them by mail from every run.
+true 2>/dev/null >>$log || log=/dev/null
+exec 2>>$log
 is_due check 900 && checks=true || checks=false
 make_runnable bin/hookonce bin/hookonce.fcgi
 if ! bin/hookonce --version >/dev/null 2>&1; then
@@ -507,7 +501,7 @@ create_tables
         publish_problems
     fi
     bin/hookonce alerts run --print 2>>$log || ! $checks || print_check
-    prove_base_url
+    ! is_due proof 3600 || ask 0 >/dev/null # after a success, the alerts go on testing base_url
     if [ -e $state/installed ] && is_due purge 86400; then
         purge "$@"
     fi

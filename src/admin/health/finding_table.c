@@ -74,7 +74,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
          .browser_advice = "after the repair, check the rule on the Setup page"},
     [FINDING_URL_FAILING] =
         {"url_failing", "failing", "route", REMEDY_DOCTOR,
-         "exempt the URL from the site's password, redirects and firewall, or correct base_url; then recover the events that the provider has given up"},
+         "exempt the URL from the site's password, redirects and firewall, or, if the site has moved, change the URL both at the provider and in base_url; then recover the events that the provider has given up"},
     [FINDING_RESPONSES_SLOW] = {"responses_slow", "slow", "inbox", REMEDY_RESPONSE_TIMES,
                                 "speed up the handler or the database, or set mode = async"},
     [FINDING_ENDPOINT_SILENT] =

@@ -198,6 +198,19 @@ static void report_unmatched(struct doctor *d, const struct conf *conf)
             "no endpoint matches this URL: it must end with one of the endpoints' paths above");
 }
 
+/* An endpoint with a rule has a periodic test of its own, and one with tenants gets none. */
+static void note_missing_base_url(struct doctor *d, const struct conf *conf,
+                                  const struct conf_endpoint *e, const char *url)
+{
+    const char *path = conf_url_path(conf, url);
+
+    if (conf->base_url == NULL && conf_has_path(e) && e->rule == RULE_NONE && path != NULL)
+        doctor_report(d, DOCTOR_NOTE, "base_url",
+                      "no alert will tell you if this URL stops working: add base_url = %.*s at "
+                      "the top of the configuration, and run this check again",
+                      (int)(path - url), url);
+}
+
 static void check_endpoint_url(struct doctor *d, const struct conf *conf, const char *url)
 {
     const struct conf_endpoint *e = conf_route_url(conf, url);
@@ -212,6 +225,8 @@ static void check_endpoint_url(struct doctor *d, const struct conf *conf, const 
                       e->name);
     else if (hookonce_responds(d, e, url))
         test_endpoint(d, e, url);
+    if (e != NULL && e->wrong == NULL && tenant == NULL)
+        note_missing_base_url(d, conf, e, url);
     if (e != NULL && e->wrong == NULL && e->policy.scheme->jwt.on &&
         scheme_fetches_keys(&e->policy))
         check_key_source(d, e);

@@ -61,7 +61,7 @@ class Update(unittest.TestCase):
                 run = subprocess.run([shell, "hookonce/cron"], cwd=home, env={"HOME": home, "PATH": "/usr/bin:/bin"},
                                      capture_output=True, text=True, timeout=hook.PATIENCE)
                 self.assertEqual((run.returncode, run.stdout[:80], run.stderr[:80]), (0, "", ""))
-                self.assertEqual(pathlib.Path(home, "calls").read_text().split()[-4:], ["worker", "alerts", "purge", "worker"])
+                self.assertEqual(pathlib.Path(home, "calls").read_text().split()[-5:], ["worker", "alerts", "selftest", "purge", "worker"])
 
 
 class WebFiles(unittest.TestCase):
@@ -429,6 +429,13 @@ class Account(Uploaded):
         (self.home / ".hookonce.alerts/alerts.json.new").mkdir()
         self.db.sql("SELECT webhook_review('stripe', 'billing', 'evt_1', 'odd', '{}')")
         self.assertEqual(["HOOKONCE WARNING" in self.cron(now=now) for now in (900, 960, 1800)], [True, False, True])
+
+    def test_an_account_over_its_quota_is_not_mailed_by_every_run(self):
+        """A file size limit of zero imitates the quota."""
+        self.cron()
+        job = self.home / "hookonce/cron"
+        job.write_text("trap '' XFSZ; ulimit -f 0\n" + job.read_text())
+        self.assertEqual([bool(self.cron(now=now)) for now in (86400, 86460, 86520)], [True, False, False])
 
     def test_a_password_in_front_of_base_url_is_mailed(self):
         self.conf.write_text("base_url = http://127.0.0.1:%d/cgi-bin/hookonce.fcgi\n" % self.web.port + self.conf.read_text())

@@ -205,6 +205,7 @@ class FirstDay(unittest.TestCase):
         self.assertNotIn("At Stripe", self.type("sudo hookonce setup --yes --start --endpoint billing --once"))
         site.write_text(NGINX_SITE % "")
         self.host.run("service nginx restart")
+        self.assertIn("url_failing", self.type("for _ in 1 2; do sudo hookonce status --check || true; done"))
         for command in "trigger stripe customer.created", "doctor":
             self.assertIn('add "include snippets/hookonce*.conf;"', self.type("sudo hookonce %s 2>&1 || true" % command))
 

@@ -65,11 +65,25 @@ class BaseUrl(alert_case.Case):
         self.elapse(3600)
         self.assertEqual(self.tick(), ["resolved url_failing"])
 
-    def test_neither_another_url_nor_a_route_is_tested(self):
+    def test_an_edit_of_the_url_resolves_nothing_until_the_url_works(self):
+        """The hourly pause for an application's response does not delay the test of another URL."""
+        self.ok("doctor")
+        self.response = 200
+        self.assertEqual((self.tick(), self.tick()), ([], ["opened url_failing"]))
+        self.alerts(top="base_url = %s/new" % self.web.url)
+        self.assertEqual((self.tick(), self.web.requests[-1].path), ([], "/new" + hook.PATH))
+        self.response = None
+        self.declare()
+        self.assertEqual(self.tick(), ["resolved url_failing"])
+
+    def test_doctor_asks_for_the_key(self):
+        self.assertNotIn("base_url =", self.ok("doctor", self.web.url + hook.PATH))
+        self.alerts()
+        self.assertRegex(" ".join(self.ok("doctor", self.web.url + hook.PATH).split()), "note base_url .* add base_url = %s at " % self.web.url)
+
+    def test_a_route_is_not_tested(self):
         self.ok("doctor")
         self.web.requests.clear()
-        self.alerts(top="base_url = %s/new" % self.web.url)
-        self.tick()
         self.declare("forward = " + self.web.url + hook.PATH)
         self.tick()
         self.assertEqual(self.web.requests, [])

@@ -30,10 +30,10 @@ class Stripe(health_case.Case):
                          [("billing", "not_an_event", "13")])
         self.assertIn("signature_mismatch", self.ok("rejected"))
 
-    def test_another_provider_s_events_are_a_notice_until_the_first_event(self):
+    def test_another_provider_s_events_are_a_warning_until_the_first_event(self):
         body = b'{"event_id": "evt_1", "event_type": "transaction.completed"}'
         self.reject([(hook.variables(body), body)] * 3)
-        self.assertEqual([(f["code"], f["severity"], f["count"]) for f in self.findings()], [("deliveries_rejected", "ok", 3)])
+        self.assertEqual([(f["code"], f["severity"], f["count"]) for f in self.findings()], [("deliveries_rejected", "warning", 3)])
         self.assertRegex(self.ok("causes"), r"^- +billing: 3 rejected")  # no age, because there was no last event
         self.pay()
         self.assertEqual(self.findings(), [])

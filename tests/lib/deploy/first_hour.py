@@ -35,7 +35,7 @@ class Reader:
             self.edit("[endpoint billing]\n" + step.code)
         elif step.language == "ini" and step.code.startswith("[alerts]\n"):
             self.edit(step.code)
-        elif step.language == "ini" and step.code.startswith("keep_"):
+        elif step.language == "ini" and step.code.startswith(("keep_", "base_url")):
             conf = self.host.root / "etc/hookonce.conf"
             conf.write_text(step.code + conf.read_text())
             self.host.run("sudo hookonce config")
