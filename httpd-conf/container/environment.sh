@@ -71,7 +71,7 @@ check_variables() {
     check HOOKONCE_CONCURRENCY '([1-9][0-9]?|1[0-9][0-9]|2[0-4][0-9]|25[0-6])' "a number from 1 to 256"
     check HOOKONCE_SPOOL '(on|off)' "on or off"
     check HOOKONCE_URL 'https?://[^[:space:]]+' "a URL that begins with https:// or http:// and has no spaces"
-    check HOOKONCE_FORWARD 'https?://[^[:space:]]+' "a URL that begins with https:// or http:// and has no spaces"
+    check HOOKONCE_FORWARD '(off|https?://[^[:space:]]+)' "off, or a URL that begins with https:// or http:// and has no spaces"
 }
 
 # Acknowledging from a disk that ends with the container loses events, so the operator must declare that
@@ -88,8 +88,11 @@ print_configuration() {
     # Supabase treats the response as a decision, which a spooled delivery cannot give.
     [ "$provider" = supabase ] || echo "spool = $spools"
     [ -z "${HOOKONCE_URL:-}" ] || echo "url = $HOOKONCE_URL"
-    [ -z "${HOOKONCE_FORWARD:-}" ] || echo "forward = env:HOOKONCE_FORWARD"
-    [ -z "${HOOKONCE_CONCURRENCY:-}" ] || echo "concurrency = $HOOKONCE_CONCURRENCY"
+    case ${HOOKONCE_FORWARD:-} in
+    off) echo "forward = off" ;;
+    ?*) echo "forward = env:HOOKONCE_FORWARD" ;;
+    esac
+    [ -z "${HOOKONCE_CONCURRENCY:-}" ] || [ "${HOOKONCE_FORWARD:-}" = off ] || echo "concurrency = $HOOKONCE_CONCURRENCY"
     [ -z "${HOOKONCE_ALERT_WEBHOOK:-}" ] ||
         printf '%s\n' "" "[alerts]" "webhook = env:HOOKONCE_ALERT_WEBHOOK" "state = /var/lib/hookonce/alerts"
 }

@@ -241,7 +241,7 @@ static void read_string(struct conf_reader *r, const char *file)
 }
 
 /* Loads the configuration that applies without a file: one Stripe endpoint for every path, from two
- * environment variables. */
+ * environment variables. They cannot name a forward, so the site is taken to want none. */
 static void read_environment(struct conf_reader *r)
 {
     if (conf_variable(r->lookup, "DATABASE_URL") == NULL) {
@@ -259,7 +259,7 @@ static void read_environment(struct conf_reader *r)
         return;
     }
     read_string(r, "database = env:DATABASE_URL\n[endpoint billing]\npath = *\n"
-                   "provider = stripe\nsecret = env:STRIPE_WEBHOOK_SECRET\n");
+                   "provider = stripe\nsecret = env:STRIPE_WEBHOOK_SECRET\nforward = off\n");
 }
 
 enum status conf_provider(const struct preset *preset, struct conf **out,

@@ -15,8 +15,8 @@ enum { SUSPECT_LOOKS_WRONG = RULE_COLUMNS };
 enum { ORIGIN_LIVEMODE = RULE_COLUMNS, ORIGIN_ACCOUNT, ORIGIN_CONTEXT, ORIGIN_IS_EXEMPT };
 
 #define DECLARE_ACCOUNT                                                                            \
-    "to accept the events of connected accounts, set account = any, then retry them; to go on "    \
-    "excluding them, set account = none"
+    "to accept the events of connected accounts, set account = any in a configuration file, "      \
+    "then retry them; to go on excluding them, set account = none"
 
 static void classify_suspect(struct health *h, struct finding *f, const struct db_rows *rows,
                              int row)

@@ -25,7 +25,8 @@ enum status endpoint_check(const struct endpoint_options *options)
     if (options->forward == NULL)
         return options->once ? cmd_fail(ST_USAGE, "--once needs --forward URL") : ST_OK;
     if (!conf_is_url(options->forward) || !is_one_word(options->forward))
-        return cmd_fail(ST_USAGE, "--forward must be a URL such as http://127.0.0.1:3000/webhook");
+        return cmd_fail(ST_USAGE,
+                        "--forward must be off, or a URL such as http://127.0.0.1:3000/webhook");
     return ST_OK;
 }
 
@@ -77,6 +78,8 @@ static void format_conf(const struct state *state, const struct endpoint_options
         buf_format(out, "url = %s/webhooks/%s\n", options->base_url, name);
     if (options->forward != NULL)
         buf_format(out, "forward = %s\n" CONF_ONE_AT_A_TIME, options->forward);
+    if (options->forward_is_off)
+        buf_text(out, "forward = off\n");
     if (options->once)
         buf_text(out, "once = on\n");
 }

@@ -9,7 +9,8 @@
 
 struct endpoint_options {
     const char *provider;
-    const char *forward;      /* may be NULL */
+    const char *forward;      /* a URL; may be NULL */
+    bool forward_is_off;      /* the user has declared that there is no forward */
     const struct buf *secret; /* NULL: a generated one */
     const char *database;     /* a connection string; NULL: the private database */
     const char *base_url;

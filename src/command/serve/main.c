@@ -13,7 +13,7 @@
 enum { PROVIDER, FORWARD, ONCE, SECRET, DATABASE, PORT, LISTEN, LOGINS, PURGE, RAW_LOG };
 static const struct cmd_option options[] = {
     [PROVIDER] = {"provider", "NAME", "receive its events, without a configuration file"},
-    [FORWARD] = {"forward", "URL", "forward events to this route of your application"},
+    [FORWARD] = {"forward", "URL", "forward events to this route of your application, or off"},
     [ONCE] = {"once", NULL, "require the route to confirm each forward"},
     [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: generated)"},
     [DATABASE] = {"database", "URL", "database to use (default: a private PostgreSQL)"},
@@ -27,8 +27,11 @@ static const struct cmd_option options[] = {
 
 static struct endpoint_options endpoint_of(const struct command *c, const struct buf *secret)
 {
+    const bool is_off = c->value[FORWARD] != NULL && strcmp(c->value[FORWARD], "off") == 0;
+
     return (struct endpoint_options){.provider = c->value[PROVIDER],
-                                     .forward = c->value[FORWARD],
+                                     .forward = is_off ? NULL : c->value[FORWARD],
+                                     .forward_is_off = is_off,
                                      .secret = c->value[SECRET] != NULL ? secret : NULL,
                                      .database = c->value[DATABASE],
                                      .once = c->value[ONCE] != NULL};

@@ -45,6 +45,13 @@ class Serve(ServeCase):
         self.says(3, "no configuration", "list")
 
     @hook.long
+    def test_forward_off(self):
+        self.says(2, "--once needs --forward URL", "serve", *STRIPE, "--forward", "off", "--once")
+        self.start(*STRIPE, "--database", self.db.url, "--secret", hook.SECRET, "--forward", "off")
+        self.assertEqual(self.deliver("evt_1", hook.SECRET), "ignored")
+        self.says(0, "forward = off", "config")
+
+    @hook.long
     def test_stop_finishes_a_request_that_is_still_arriving(self):
         self.start(*STRIPE, "--database", self.db.url, "--secret", hook.SECRET)
         self.assertAnswer(hook.deliver_during_stop(self.port, hook.paid("evt_1"), self.serve.process.terminate, PATH), 200, "processed")
@@ -93,7 +100,7 @@ class Serve(ServeCase):
                 (2, "needs --config FILE or a provider", (), {}),
                 (2, "did you mean stripe", ("--provider", "strype"), {}),
                 (2, "--forward needs --provider", ("--forward", self.application.url), {}),
-                (2, "--forward must be a URL", (*STRIPE, "--forward", self.application.url + "\nmode=async"), {}),
+                (2, "--forward must be off, or a URL", (*STRIPE, "--forward", self.application.url + "\nmode=async"), {}),
                 (2, "--once needs --forward", (*STRIPE, "--once"), {}),
                 (2, "is not an address", (*STRIPE, "--listen", "[::1"), {}),
                 (3, "MINE is not set", (*STRIPE, "--secret", "env:MINE"), {}),

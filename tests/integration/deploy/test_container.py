@@ -111,6 +111,12 @@ class Container(unittest.TestCase):
         self.assertRegex(instance.log, "sink=billing .*outcome=delivered")
         self.assertNotIn("$(false)", instance.log)
 
+    def test_forward_off(self):
+        """env.example sets the concurrency, which then has nothing to apply to."""
+        instance = self.start_and_migrate(self.instance(HOOKONCE_FORWARD="off", HOOKONCE_CONCURRENCY="1"))
+        self.assertEqual(self.deliver("evt_1"), (200, "processed"))
+        self.assertIn("\nforward = off\n", self.succeeds(instance.exec("hookonce", "config")))
+
     def test_guide(self):
         """The example's variables, the guide's commands and their output, and the guide's configuration file."""
         guide = (ROOT / "src/doc/deploy/container.md").read_text()

@@ -389,6 +389,15 @@ class Configuration(hook.Case):
                     continue
                 self.assertAnswer(a, 500, "not_configured")
 
+    def test_the_environment_declares_that_nothing_is_forwarded(self):
+        """A sale has events that the ledger does not need, and they fail no check."""
+        env = hook.environment(self.db)
+        for body in hook.paid("evt_paid"), *(hook.event("evt_%d" % n, "charge.succeeded", {"id": "ch_%d" % n}) for n in range(3)):
+            self.assertAnswer(hook.cgi(env, hook.signed(body), body), 200)
+        self.db.sql("UPDATE webhook_inbox SET received_at = received_at - interval '15 min'")
+        check = subprocess.run([hook.OPERATOR, "status", "--check"], env=env, capture_output=True, text=True)
+        self.assertEqual(check.returncode, 0, check)
+
     def test_two_endpoints(self):
         """Each endpoint has its own secrets; the log says which one by position."""
         self.write(self.good.replace("secret = ", "secret = whsec_new\nsecret = ") +
