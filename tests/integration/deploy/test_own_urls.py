@@ -157,7 +157,17 @@ class Apache(OwnUrls, hook.Case):
 
     def imitate_systemd(self):
         """This server has no systemd, so its commands do nothing."""
-        self.web.run("mkdir -p /run/systemd/system; ln -s /bin/true bin/systemctl; install -D /dev/null /etc/systemd/system/hookonce.target")
+        self.web.run("mkdir -p /run/systemd/system; ln -s /bin/true bin/systemctl")
+
+    def test_doctor_names_the_selinux_module(self):
+        """The files show an enforcing SELinux, and then the label that the module gives."""
+        self.start(self.set_up())
+        self.imitate_systemd()
+        self.assertNotIn("SELinux", self.web.run("hookonce doctor", None))
+        self.web.run("mount -t tmpfs tmpfs /sys/fs; mkdir /sys/fs/selinux; echo 1 >/sys/fs/selinux/enforce")
+        self.assertRegex(self.web.run("hookonce doctor", None), "note +SELinux .*hookonce.cil")
+        os.setxattr("/proc/%s/root/run/hookonce/hookonce.sock" % self.web.init, "security.selinux", b"system_u:object_r:httpd_var_run_t:s0")
+        self.assertRegex(self.web.run("hookonce doctor", None), "ok +SELinux")
 
     def test_start_keeps_a_restricted_dashboard(self):
         """First one site includes it, and then none. Only a new login turns it on again."""
