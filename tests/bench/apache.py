@@ -70,7 +70,7 @@ def configure_php(stack, name, db):
         web.write("/var/www/html/receiver.php", f.read())
     conf = web.write("/etc/fpm.conf", FPM_CONF.format(dir=web.dir, database=db.url, secret=hook.SECRET, persistent=name not in CONNECT_PER_REQUEST))
     fpm = deployment.start(stack, [max(glob.glob("/usr/sbin/php-fpm*")), "--nodaemonize", "--fpm-config", conf])
-    hook.wait_for(lambda: os.path.exists(web.path("/run/fpm.sock")), what="PHP-FPM")
+    hook.wait_for_socket(web.path("/run/fpm.sock"), hook.PATIENCE)
     return web, lambda: deployment.with_descendants([fpm.pid]) - {fpm.pid}
 
 

@@ -153,7 +153,7 @@ def run_php(host: Host, ms: int, route_seconds: float, events: int, senders: int
                      .replace("max_children = 8", "max_children = %d" % senders))
     with contextlib.ExitStack() as stack:
         deployment.start(stack, [max(glob.glob("/usr/sbin/php-fpm*")), "--nodaemonize", "--fpm-config", conf])
-        hook.wait_for(lambda: os.path.exists(web.path("/run/fpm.sock")), what="PHP-FPM")
+        hook.wait_for_socket(web.path("/run/fpm.sock"), hook.PATIENCE)
         web.start()
         seconds = deployment.send_load(web.port, events, senders)["seconds"]
     assert db.count("ledger_entries") == events

@@ -59,7 +59,7 @@ class Cpanel(unittest.TestCase):
         fpm = subprocess.Popen(self.host.mounted(command, "--pid", "--fork", "--kill-child"), env={"PATH": os.environ["PATH"]})
         self.addCleanup(fpm.wait)
         self.addCleanup(fpm.kill)
-        hook.wait_for(lambda: os.path.exists(self.host.path("home/me/fpm.sock")), what="PHP-FPM")
+        hook.wait_for_socket(self.host.path("home/me/fpm.sock"), hook.PATIENCE)
 
     def install(self, offer: str = "/hookonce/shop") -> None:
         """Takes the endpoint and the rule from the guide."""
