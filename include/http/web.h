@@ -1,8 +1,9 @@
 /* web.h: an HTTP client: one request and its response, bounded in time and memory. libcurl
  * does the work, loaded at the first call (library.h). Follows no redirect, and speaks only http
- * and https. A struct web keeps connections open between calls. Errors contain no URL: paths and
- * queries hold other people's tokens. The environment's proxy variables apply, except to
- * loopback hosts. */
+ * and https. A struct web keeps connections open between calls, but not after a timeout. If a
+ * reused connection closes without a response, libcurl sends the request again. Errors contain no
+ * URL: paths and queries hold other people's tokens. The environment's proxy variables apply,
+ * except to loopback hosts. */
 #ifndef HOOKONCE_WEB_H
 #define HOOKONCE_WEB_H
 
@@ -27,12 +28,15 @@ struct web_call {
     size_t response_max;     /* bytes to read of the response's body, at most */
     const char *authorities; /* the CAs to trust, in PEM; NULL: those of the system */
     bool connect_only;       /* connects, and sends no request */
+    bool new_connection;     /* reuses none, so that libcurl cannot repeat the request */
+    bool closes_connection;  /* leaves it to no later call */
     bool stoppable;          /* a request to stop (stop.h) ends the call within a second */
 };
 
 struct web_response {
     int code;                  /* HTTP code, or WEB_CONNECTED; 0: no response */
     bool sent;                 /* part of the request was sent: the server may have acted */
+    bool repeated;             /* libcurl has sent it twice; only web_multi.h reports this */
     bool whole;                /* the body ended within response_max */
     bool timed_out;            /* the timeout ended the call */
     bool limited;              /* rate limited: 429, or GitHub's 403 */

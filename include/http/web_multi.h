@@ -1,9 +1,9 @@
 /* web_multi.h: concurrent HTTP calls over shared connections, by libcurl's multi interface. The
- * rules of web.h apply, but no call is stoppable. A request is sent at once if a connection is
- * ready; after that it advances only inside web_multi_wait, whose cost depends on the transfers
- * that have activity and not on those that hang. The caller may block between waits: a response
- * that has arrived is read before the timeout is checked, and a request that could not be sent
- * meanwhile gets extra time. */
+ * rules of web.h apply, but no call is stoppable. A connection carries one request at a time, also
+ * with HTTP/2. A request is sent at once if a connection is ready; after that it advances only
+ * inside web_multi_wait, whose cost depends on the transfers that have activity and not on those
+ * that hang. The caller may block between waits: a response that has arrived is read before the
+ * timeout is checked, and a request that could not be sent meanwhile gets extra time. */
 #ifndef HOOKONCE_WEB_MULTI_H
 #define HOOKONCE_WEB_MULTI_H
 

@@ -25,8 +25,9 @@ struct sink_pool;
 
 /* What is sent. Needed only during sink_pool_start, which copies it. */
 struct sink_message {
-    bool probe;     /* see route_url_probe; it uses only tenant, and its result has only a status */
-    const char *id; /* the same in every attempt */
+    bool probe; /* see route_url_probe; it uses only tenant, and its result has only a status */
+    bool only_attempt; /* max_attempts is 1, so the request must not be repeated */
+    const char *id;    /* the same in every attempt */
     const char *token; /* the lease's fencing token */
     const char *event_type;
     const char *aggregate_type;
@@ -57,6 +58,7 @@ struct sink_result {
     bool failed_itself;       /* the receiver reported a failure, not a gateway or a timeout */
     bool wrong_text;          /* the status is a success, but the body is not success_text */
     bool excerpt_matches;     /* with wrong_text: its excerpt is, so only markup may differ */
+    bool repeated;            /* the request went out twice, and the first got no response */
     bool seen;                /* if not delivered: the sink may have the message all the same */
     int retry_after;          /* seconds that the receiver asks to wait, 0 when it names none */
     bool throttles;           /* the receiver asks for a pause: HTTP 429, or a short Retry-After */

@@ -13,6 +13,8 @@
 #include <string.h>
 #include <strings.h>
 
+enum { PLAUSIBLE_WAIT_SECONDS = 30 * 86400 };
+
 /* Fills in libcurl's functions. Returns NULL, or why it cannot be loaded. */
 static const char *load_curl(struct curl *lib)
 {
@@ -253,6 +255,8 @@ static void set_options(const struct web *web, const struct web_call *call,
         set(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)call->len);
     }
     set(curl, CURLOPT_CONNECT_ONLY, call->connect_only ? 1L : 0L);
+    set(curl, CURLOPT_FRESH_CONNECT, call->new_connection ? 1L : 0L);
+    set(curl, CURLOPT_FORBID_REUSE, call->closes_connection ? 1L : 0L);
     set(curl, CURLOPT_TIMEOUT_MS, (long)call->timeout_ms);
     set(curl, CURLOPT_NOSIGNAL, 1L);
     set(curl, CURLOPT_ERRORBUFFER, state->response->error);
@@ -265,25 +269,27 @@ static void set_options(const struct web *web, const struct web_call *call,
 }
 
 /* Reads the rate limit that a server states: Retry-After, or a quota that is used up until a point
- * in time. GitHub responds with 403 in both cases, as it does to a wrong key. */
-static void read_limit(const struct call_state *state, curl_off_t wait,
+ * in time. GitHub responds with 403 in both cases, as it does to a wrong key. The longest plausible
+ * wait counts: some servers give the point in time in milliseconds. */
+static void read_limit(const struct call_state *state, curl_off_t curl_wait,
                        struct web_response *response)
 {
-    int64_t left = state->quota_spent ? state->quota_reset - clock_wall() + 1 : 0;
+    int code = response->code;
+    int64_t now = clock_wall();
+    bool awaits_reset =
+        (code == 403 || code == 429) && state->quota_spent && state->quota_reset >= now;
+    const int64_t waits[] = {state->retry_after > 0 ? state->retry_after : curl_wait,
+                             awaits_reset ? state->quota_reset - now + 1 : 0};
 
-    if (response->code != 403 && response->code != 429)
-        left = 0;
-    if (left > wait)
-        wait = left;
-    if (state->retry_after > wait)
-        wait = state->retry_after;
-    response->retry_after = wait > 0 && wait < 86400 * 30 ? (int)wait : 0;
-    response->limited =
-        response->code == 429 || (response->code == 403 && (wait > 0 || state->quota_spent));
+    for (size_t i = 0; i < ARRAY_LEN(waits); i++) {
+        if (waits[i] > response->retry_after && waits[i] < PLAUSIBLE_WAIT_SECONDS)
+            response->retry_after = (int)waits[i];
+    }
+    response->limited = code == 429 || (code == 403 && (waits[0] > 0 || state->quota_spent));
 }
 
 /* Reads the result of a call. The code counts as soon as the headers are complete: the server has
- * decided, whatever happens to the body. */
+ * decided, whatever happens to the body. An interim response, such as 103, decides nothing. */
 void web_read_result(const struct web *web, CURLcode rc, const struct call_state *state)
 {
     __typeof__(web->lib.curl_easy_getinfo) get = web->lib.curl_easy_getinfo;
@@ -294,9 +300,11 @@ void web_read_result(const struct web *web, CURLcode rc, const struct call_state
     get(web->curl, CURLINFO_RESPONSE_CODE, &code);
     get(web->curl, CURLINFO_REQUEST_SIZE, &request);
     get(web->curl, CURLINFO_RETRY_AFTER, &wait);
-    response->code = state->headers_done ? (int)code : 0;
+    response->code = state->headers_done && code >= 200 ? (int)code : 0;
     if (state->connect_only && rc == CURLE_OK)
         response->code = WEB_CONNECTED;
+    if (response->code == 0 && rc == CURLE_OK)
+        rc = CURLE_GOT_NOTHING;
     response->sent = request > 0;
     response->timed_out = rc == CURLE_OPERATION_TIMEDOUT;
     response->whole = rc == CURLE_OK;
@@ -334,6 +342,10 @@ enum status web_call(struct web *web, const struct web_call *call, struct web_re
     if (status != ST_OK)
         return status;
     web_read_result(web, web->lib.curl_easy_perform(web->curl), &state);
+    if (response->timed_out) { /* with HTTP/2, libcurl would keep a connection that may be dead */
+        web->lib.curl_easy_cleanup(web->curl);
+        web->curl = NULL;
+    }
     web->lib.curl_slist_free_all(state.headers);
     return response->code != 0 ? ST_OK : ST_REFUSED;
 }

@@ -40,7 +40,7 @@ struct curl {
 
 struct web {
     struct curl lib;
-    CURL *curl;                   /* NULL until the first call */
+    CURL *curl;                   /* NULL before the first call, and after a timeout */
     char local[80];               /* from web_new_local, for CURLOPT_CONNECT_TO */
     struct curl_slist connect_to; /* a list of that one entry; data NULL: none */
 };

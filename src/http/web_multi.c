@@ -39,8 +39,9 @@ struct web_transfer {
     struct web web;
     struct call_state state;
     struct web_response response;
-    size_t len; /* of the request body */
-    bool sent;  /* the whole request */
+    size_t len;  /* of the request body */
+    bool sent;   /* the whole request */
+    bool reused; /* the request went out on an idle connection */
     int timeout_ms;
     int64_t deadline;
     int64_t away_at_start; /* the multi's away_ms when the transfer began */
@@ -152,6 +153,8 @@ static struct group *add_group(struct web_multi *multi)
     multi->lib.curl_multi_setopt(group->curl, CURLMOPT_SOCKETFUNCTION, watch_socket);
     multi->lib.curl_multi_setopt(group->curl, CURLMOPT_SOCKETDATA, group);
     multi->lib.curl_multi_setopt(group->curl, CURLMOPT_MAXCONNECTS, (long)GROUP_CONNECTIONS_MAX);
+    /* A connection that other requests share could not be closed after a timeout: see detach. */
+    multi->lib.curl_multi_setopt(group->curl, CURLMOPT_PIPELINING, (long)CURLPIPE_NOTHING);
     groups[multi->group_count++] = group;
     return group;
 }
@@ -176,6 +179,24 @@ static void count_time_away(struct web_multi *multi)
     multi->counted_at = now;
 }
 
+static bool has_connected(const struct web_transfer *t)
+{
+    long count = 0;
+
+    t->web.lib.curl_easy_getinfo(t->web.curl, CURLINFO_NUM_CONNECTS, &count);
+    return count > 0;
+}
+
+/* If a reused connection closes without a response, libcurl repeats the request on the next idle
+ * one, up to five times. A request that crashes its receiver would use up all of those, so it is
+ * repeated on a new connection instead, which libcurl does only once. That connection also tells
+ * finish of the repeat. */
+static void note_reuse(struct web_transfer *t)
+{
+    t->reused = true;
+    t->web.lib.curl_easy_setopt(t->web.curl, CURLOPT_FRESH_CONNECT, 1L);
+}
+
 /* Updates stalled_ms, until the request is found to be sent. */
 static void track_sending(struct web_transfer *t)
 {
@@ -186,11 +207,13 @@ static void track_sending(struct web_transfer *t)
         return;
     t->web.lib.curl_easy_getinfo(t->web.curl, CURLINFO_REQUEST_SIZE, &head);
     t->web.lib.curl_easy_getinfo(t->web.curl, CURLINFO_SIZE_UPLOAD_T, &body);
+    if (head > 0 && !has_connected(t))
+        note_reuse(t);
     t->sent = head > 0 && (size_t)body >= t->len;
     t->stalled_ms = t->multi->away_ms - t->away_at_start;
 }
 
-/* libcurl calls this whenever it has worked on a transfer. */
+/* libcurl calls this whenever it has worked on a transfer, and so also before it repeats one. */
 static int on_progress(void *self, curl_off_t a UNUSED, curl_off_t b UNUSED, curl_off_t c UNUSED,
                        curl_off_t d UNUSED)
 {
@@ -281,8 +304,11 @@ static const char *attach(struct web_transfer *t, const void *body)
     return NULL;
 }
 
+/* Also closes the connection of an unfinished transfer, because it may be dead. With HTTP/2,
+ * libcurl would end only the stream, and send later requests on the same connection. */
 static void detach(struct web_transfer *t)
 {
+    t->web.lib.curl_easy_setopt(t->web.curl, CURLOPT_FORBID_REUSE, 1L);
     if (t->began_lookup && !t->opened_socket)
         abandon(t);
     else
@@ -299,19 +325,6 @@ static void run_curl(const struct web_multi *multi, const struct group *group, c
     int running;
 
     multi->lib.curl_multi_socket_action(group->curl, fd, events, &running);
-}
-
-/* If a reused connection closes without a response, libcurl repeats the request on the next idle
- * one, up to five times. A request that crashes its receiver would use up all of those, so it is
- * repeated on a new connection instead, which libcurl does only once. */
-static void send_first(struct web_transfer *t)
-{
-    long head = 0;
-
-    run_curl(t->multi, t->group, CURL_SOCKET_TIMEOUT, 0);
-    t->web.lib.curl_easy_getinfo(t->web.curl, CURLINFO_REQUEST_SIZE, &head);
-    if (head > 0)
-        t->web.lib.curl_easy_setopt(t->web.curl, CURLOPT_FRESH_CONNECT, 1L);
 }
 
 struct web_transfer *web_multi_start(struct web_multi *multi, const struct web_call *call)
@@ -335,13 +348,14 @@ struct web_transfer *web_multi_start(struct web_multi *multi, const struct web_c
     if (error != NULL)
         snprintf(t->response.error, WEB_ERROR_MAX, "%s", error);
     else
-        send_first(t);
+        run_curl(multi, t->group, CURL_SOCKET_TIMEOUT, 0);
     return t;
 }
 
 static void finish(struct web_transfer *t, CURLcode rc)
 {
     web_read_result(&t->web, rc, &t->state);
+    t->response.repeated = t->reused && has_connected(t);
     detach(t);
 }
 

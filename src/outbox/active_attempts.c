@@ -131,6 +131,7 @@ static enum status read_claim(struct active_attempts *active, const struct db_ro
                         began + turns_lease_ms(active->policy, &active->conf->sinks[i]));
         if (a == NULL)
             return ST_NOMEM; /* the other rows are due again when their leases end */
+        a->message.only_attempt = outbox_max_attempts(active->policy, a->sink) == 1;
         claim = &active->claims[i];
         tier = attempt_tier(a);
         snprintf(claim->served[tier], sizeof(claim->served[tier]), "%s",

@@ -180,7 +180,7 @@ bool attempt_is_confirmed(const struct attempt *a)
 
 bool attempt_follows_lost_confirmation(const struct attempt *a)
 {
-    return a->is_retry && (a->result.report.flags & SDK_DUPLICATE) != 0;
+    return (a->is_retry || a->result.repeated) && (a->result.report.flags & SDK_DUPLICATE) != 0;
 }
 
 bool attempt_is_delivered(const struct attempt *a)

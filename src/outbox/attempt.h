@@ -126,7 +126,7 @@ bool attempt_awaits_record(const struct attempt *a);
 
 /* Returns whether the application has confirmed a forward, by an echo of its key or by a mark. */
 bool attempt_is_confirmed(const struct attempt *a);
-/* Returns whether an earlier attempt has applied the forward, but its confirmation was lost. Only
+/* Returns whether an earlier request has applied the forward, but its confirmation was lost. Only
  * that could have told whether the work after the commit succeeded. */
 bool attempt_follows_lost_confirmation(const struct attempt *a);
 

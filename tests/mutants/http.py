@@ -16,8 +16,22 @@ MUTANTS = {
          ["sink_pool/hung_requests_evict_no_connection"]),
         ("a crashing request uses up idle connections", [("src/http/web_multi.c", "CURLOPT_FRESH_CONNECT, 1L", "CURLOPT_FRESH_CONNECT, 0L")],
          ["sink_pool/crashing_request_spares_idle_connections"]),
+        ("a dead HTTP/2 connection stays in use", [("src/http/web_multi.c", "CURLOPT_FORBID_REUSE, 1L", "CURLOPT_FORBID_REUSE, 0L")],
+         ["outbox/test_http2.py::Http2::test_timeout_closes_its_connection_while_another_request_runs"]),
+        ("another request keeps a dead HTTP/2 connection in use", [("src/http/web_multi.c", "CURLPIPE_NOTHING", "CURLPIPE_MULTIPLEX")],
+         ["outbox/test_http2.py::Http2::test_timeout_closes_its_connection_while_another_request_runs"]),
         ("the web server ends the drain", [("src/http/http_cgi.c", "child = fork();", "child = -1;")], ["worker/test_drain.py::Cgi::test_lighttpd"]),
         ("each CGI request leaves a process", [("src/common/slots.c", "flock(fd, LOCK_EX | LOCK_NB) == 0", "true")], ["worker/test_drain.py::Cgi::test_flood"]),
         ("gathering starves the drain", [("src/http/http_fcgi.c", "CHAIN_MS = 100", "CHAIN_MS = 1000000")], ["worker/test_drain.py::FastCgi::test_drain_is_not_starved"]),
+    ),
+    9: (
+        ("a request that libcurl repeats hides lost jobs", [("src/http/web_multi.c", "t->reused = true;", "")],
+         ["forward/test_lost_jobs.py::LostJobs::test_a_request_that_libcurl_repeats_is_a_retry"]),
+    ),
+    11: (
+        ("libcurl repeats an only attempt", [("src/http/web.c", "call->new_connection ? 1L", "call->new_connection ? 0L")],
+         ["sink_pool/only_attempt_has_its_own_connection"]),
+        ("a probe leaves its connection open", [("src/http/web.c", "call->closes_connection ? 1L", "call->closes_connection ? 0L")],
+         ["sink_pool/probe_closes_its_connection"]),
     ),
 }

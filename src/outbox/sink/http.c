@@ -139,11 +139,14 @@ static void add_advice(struct sink_attempt *a, const struct web_response *respon
 }
 
 /* Returns whether the receiver may have acted on the message. 4xx and 503 mean that it has not,
- * except 409, which may come from an earlier attempt that is still running. */
+ * except 409, which may come from an earlier attempt that is still running. The response to a
+ * repeated request says nothing about the first one. */
 static bool may_have_acted(const struct web_response *response)
 {
     int code = response->code;
 
+    if (response->repeated)
+        return true;
     return response->sent && (code < 400 || code == 409 || (code >= 500 && code != 503));
 }
 
@@ -230,6 +233,7 @@ static bool http_advance(struct sink_attempt *a)
     if (response == NULL)
         return false;
     a->result.status = response->code;
+    a->result.repeated = response->repeated;
     if (http->probe)
         return true;
     if (http->key[0] != '\0' && response->code != 0)
@@ -254,6 +258,7 @@ static bool http_advance(struct sink_attempt *a)
     return true;
 }
 
+/* A probe closes its connection, on which a server's worker might otherwise wait for a request. */
 static const char *http_start(struct sink_attempt *a, const struct sink_message *message)
 {
     struct http_attempt *http = a->state;
@@ -265,7 +270,9 @@ static const char *http_start(struct sink_attempt *a, const struct sink_message 
                             .timeout_ms = a->sink->timeout_ms,
                             .response_max = EXCERPT_BODY_MAX,
                             .authorities = a->sink->authorities,
-                            .connect_only = http->request.connect_only};
+                            .connect_only = http->request.connect_only,
+                            .new_connection = message->only_attempt,
+                            .closes_connection = message->only_attempt || message->probe};
 
     sink_http_destination(a->sink, message->tenant, a->result.destination);
     if (status != ST_OK)

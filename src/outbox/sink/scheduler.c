@@ -299,7 +299,7 @@ void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,
 
 static void note_end(struct sink_scheduler *scheduler, const struct attempt *a)
 {
-    scheduler->idle_connections += a->result.status != 0;
+    scheduler->idle_connections += a->result.status != 0 && !a->message.only_attempt;
     scheduler->retries -= attempt_tier(a) == TIER_RETRIES;
     for (int i = 0; i < scheduler->slots_used; i++) {
         if (scheduler->slots[i] == a) {

@@ -52,6 +52,20 @@ class LostJobs(Forward):
         check = self.hookonce("status", "--check", code=1)
         self.assertIn("or lost its response", check.stdout)
 
+    def test_a_request_that_libcurl_repeats_is_a_retry(self):
+        """The second event reuses the first one's connection, which the route's dying worker closes."""
+        def answer(request):
+            number = len(self.app.requests)
+            self.confirm("deferred-jobs" if number == 1 else "duplicate")
+            confirmation, self.app.answer = self.app.answer, answer
+            return request.hang_up() if number == 2 else confirmation(request)
+        self.forward("once = on", "order = all")
+        self.app.answer = answer
+        self.deliver(event("evt_1"))
+        self.deliver(event("evt_2"))
+        self.assertEqual(self.sent(), ["evt_1", "evt_2", "evt_2"])
+        self.assertReviewed("evt_2")
+
     def test_a_route_without_jobs_gets_none(self):
         self.applied("evt_plain")
         self.lose("evt_1")

@@ -27,6 +27,17 @@ class MaxAttempts(Forward):
         self.assertEqual(len(self.app.requests), 7)
         self.assertEqual(self.db.count("webhook_reviews", "reason = 'message_undelivered'"), 3)
 
+    def test_one_attempt_is_one_request(self):
+        """libcurl repeats a request if a reused connection closes."""
+        self.app.answer = lambda request: request.hang_up() if b"crash" in request.body else 200
+        for n, (key, option) in enumerate((("max_attempts = 1", ()), ("", ("--max-attempts", "1")))):
+            with self.subTest(key or option):
+                self.write_conf(STRIPE + "forward = app", self.sink("app", key, "concurrency = 1"))
+                self.deliver(event("evt_%d" % n))
+                self.deliver(event("evt_crash_%d" % n))
+                self.assertEqual(self.sent(*option), ["evt_%d" % n, "evt_crash_%d" % n])
+                self.assertEqual(self.queue(), [("app", "dead", "1")] * (n + 1))
+
     def test_under_cron_and_in_the_endpoints_section(self):
         self.write_conf(STRIPE + "forward = %s/app\nmax_attempts = 2\n" % self.app.url)
         self.assertIn("max_attempts = 2\n", self.cli("config"))

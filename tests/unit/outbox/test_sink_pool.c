@@ -1,6 +1,7 @@
 /* The sink pool against real sockets and processes. The test is also the HTTP server, so it decides
  * exactly when a response arrives. */
 #include "common/clock.h"
+#include "http/web.h"
 #include "outbox/sink_pool.h"
 #include "provider/scheme_sign.h"
 
@@ -148,6 +149,104 @@ Test(sink_pool, crashing_request_spares_idle_connections)
     while (poll(next, 2, 1) == 0)
         cr_assert_null(sink_pool_wait(pool, 0, &result), "%s", result.error);
     cr_expect(next[0].revents != 0 && next[1].revents == 0);
+}
+
+Test(sink_pool, repeated_request_may_have_been_applied)
+{
+    int fd = accept_request(0);
+
+    dprintf(fd, OK "\r\n");
+    finish(0);
+    cr_expect(!result.repeated);
+    start(&http, 0);
+    read_request(fd);
+    close(fd);
+    run_until_readable(listener);
+    fd = accept(listener, NULL, NULL);
+    read_request(fd);
+    dprintf(fd, "HTTP/1.1 503 Restarting\r\nContent-Length: 0\r\n\r\n");
+    finish(0);
+    cr_expect(result.status == 503 && result.repeated && result.seen);
+}
+
+static void expect_closed(int fd)
+{
+    ssize_t got;
+
+    do {
+        cr_assert_eq(poll(&(struct pollfd){fd, POLLIN, 0}, 1, LONG_MS / 4), 1, "it stays open");
+        got = read(fd, request, sizeof(request));
+    } while (got > 0);
+}
+
+Test(sink_pool, only_attempt_has_its_own_connection)
+{
+    int fd;
+
+    dprintf(accept_request(0), OK "\r\n");
+    finish(0);
+    message.only_attempt = true;
+    fd = accept_request(0);
+    dprintf(fd, OK "\r\n");
+    finish(0);
+    expect_closed(fd);
+}
+
+/* For a route at /, the probe only connects. libcurl before 7.85 would keep that connection. */
+Test(sink_pool, probe_closes_its_connection)
+{
+    int fd;
+
+    message = (struct sink_message){.probe = true};
+    start(&http, 0);
+    run_until_readable(listener);
+    fd = accept(listener, NULL, NULL);
+    run_until_readable(fd);
+    dprintf(fd, OK "\r\n");
+    finish(0);
+    expect_closed(fd);
+    strcpy(strrchr(url, '/'), "/");
+    start(&http, 0);
+    finish(0);
+    cr_expect_eq(result.status, WEB_CONNECTED);
+    expect_closed(accept(listener, NULL, NULL));
+}
+
+Test(sink_pool, interim_response_is_no_response)
+{
+    int fd = accept_request(0);
+
+    dprintf(fd, "HTTP/1.1 103 Early Hints\r\nLink: </a.css>; rel=preload\r\n\r\n" OK
+                "Connection: close\r\n\r\n");
+    finish(0);
+    cr_expect(result.delivered, "%s", result.error);
+    fd = accept_request(0);
+    dprintf(fd, "HTTP/1.1 103 Early Hints\r\n\r\n");
+    close(fd);
+    finish(0);
+    cr_expect(result.status == 0 && result.unavailable && result.seen);
+    cr_expect(result.error[0] != '\0' && strstr(result.error, "103") == NULL, "%s", result.error);
+}
+
+Test(sink_pool, longest_plausible_wait_counts)
+{
+    const struct {
+        int64_t retry_after, reset;
+        int least, most;
+    } cases[] = {{600, (clock_wall() + 900) * 1000, 600, 600},
+                 {600, clock_wall() + 9000, 8000, 9001},
+                 {999999999, clock_wall() + 9000, 8000, 9001},
+                 {600, INT64_MIN, 600, 600}};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        dprintf(accept_request(0),
+                "HTTP/1.1 429 x\r\nConnection: close\r\nContent-Length: 0\r\nRetry-After: %lld\r\n"
+                "X-RateLimit-Remaining: 0\r\nX-RateLimit-Reset: %lld\r\n\r\n",
+                (long long)cases[i].retry_after, (long long)cases[i].reset);
+        finish(0);
+        cr_expect(result.retry_after >= cases[i].least && result.retry_after <= cases[i].most,
+                  "case %zu: %d", i, result.retry_after);
+    }
 }
 
 /* More requests hang than one connection cache holds. */
