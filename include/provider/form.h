@@ -32,6 +32,7 @@ struct form {
     struct form_field *fields; /* in the order of the text */
     size_t count;
     const char *charset; /* set by form_body_parse; NULL: not supported */
+    bool allows_wide;    /* likewise: a part may be in UTF-16 */
 };
 
 /* Parses a text; form_release must follow in any case. ST_FORM: more than FORM_FIELDS_MAX fields.

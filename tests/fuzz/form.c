@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf exact = {.cap = 1 << 24}, text, fixed, sorted;
     struct form form;
 
-    if (form_body_parse("", (const char *)data, size, &form) == ST_OK) {
+    if (form_body_parse(scheme_find("github"), "", (const char *)data, size, &form) == ST_OK) {
         buf_init(&text, 1 << 24);
         buf_init(&fixed, 1 << 24);
         buf_init(&sorted, 1 << 24);

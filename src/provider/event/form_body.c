@@ -252,8 +252,10 @@ const char *form_body_charset(const char *content_type, const char *otherwise)
     return label.len == 0 ? otherwise : transcode_charset(label.at, label.len);
 }
 
-enum status form_body_parse(const char *content_type, const char *body, size_t len,
-                            struct form *form)
+/* A wide character set changes even ASCII text, such as an id. So a part cannot have one if the
+ * signature covers only fields, and anybody could add the label to a signed request. */
+enum status form_body_parse(const struct scheme *scheme, const char *content_type, const char *body,
+                            size_t len, struct form *form)
 {
     const struct form_text type = {content_type, strlen(content_type)};
     enum status status = multipart_is(content_type)
@@ -262,6 +264,7 @@ enum status form_body_parse(const char *content_type, const char *body, size_t l
 
     if (status == ST_OK)
         form->charset = declared_charset(form, type);
+    form->allows_wide = scheme_signs(scheme, "{body}") || scheme_sends_secret(scheme);
     return status;
 }
 
@@ -275,10 +278,11 @@ const struct form_field *form_body_event(const struct form *form, const struct s
 static const char *value_charset(const struct form *form, const struct form_field *field)
 {
     struct form_text label = multipart_parameter(field->content_type, "charset");
+    const char *charset = label.len == 0 ? form->charset : transcode_charset(label.at, label.len);
 
-    if (field->is_encoded)
+    if (field->is_encoded || (transcode_is_wide(charset) && !form->allows_wide))
         return NULL;
-    return label.len == 0 ? form->charset : transcode_charset(label.at, label.len);
+    return charset;
 }
 
 const char *form_body_value(const struct form *form, const struct form_field *field,

@@ -197,7 +197,7 @@ static bool is_token(const struct verified *v, const char *secret)
 }
 
 /* Returns whether a secret is worth the full search, after the tokens. A signing key is rarely in a
- * body, so a plain strstr rules out most bodies. Public keys are not secret. */
+ * body, so a plain strstr rules out those that have no escapes. Public keys are not secret. */
 static bool may_occur(const struct verified *v, const char *secret, const struct payload *p)
 {
     const struct scheme *scheme = verified_scheme(v);
@@ -205,7 +205,8 @@ static bool may_occur(const struct verified *v, const char *secret, const struct
     if (verified_token(v, 0) != NULL)
         return !is_token(v, secret);
     return scheme->algorithm == ALGORITHM_HMAC && strlen(secret) >= LONG_SECRET &&
-           (scheme_sends_secret(scheme) || p->raw != NULL || strstr(p->text, secret) != NULL);
+           (scheme_sends_secret(scheme) || p->raw != NULL || strchr(p->text, '\\') != NULL ||
+            strstr(p->text, secret) != NULL);
 }
 
 /* Calls mask for each secret that may be in the payload. ST_NOMEM. */
@@ -337,7 +338,7 @@ static enum status read_form(const struct scheme *scheme, const char *content_ty
                              struct payload *p)
 {
     struct form form;
-    enum status status = form_body_parse(content_type, p->text, p->len, &form);
+    enum status status = form_body_parse(scheme, content_type, p->text, p->len, &form);
 
     p->format = multipart_is(content_type) ? PAYLOAD_MULTIPART : PAYLOAD_URLENCODED;
     if (status == ST_OK)

@@ -229,7 +229,7 @@ enum status unverified_open(const struct scheme *scheme, const char *form_type, 
 
     if (form_type == NULL)
         return open_json(body, len, u);
-    status = form_body_parse(form_type, body, len, &u->form);
+    status = form_body_parse(scheme, form_type, body, len, &u->form);
     if (status != ST_OK)
         return status;
     field = form_body_event(&u->form, scheme);

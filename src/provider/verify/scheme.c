@@ -457,6 +457,8 @@ static enum status check_body(const struct scheme *scheme, const struct buf *bod
 
     if (elements_open(scheme, places->json, &elements.list))
         return check_elements(&elements, facts);
+    if (elements.list.path != NULL && !scheme_sends_secret(scheme))
+        return ST_SIG_MISSING; /* there is no list, and a member "0" must not vouch for others */
     status = check_place(found->policy, scheme, found->request, body, places, found->now, facts);
     if (status == ST_SIG_FORGED && scheme->second_signature != NULL)
         status = check_second_place(found, scheme, body, places, facts);

@@ -176,6 +176,15 @@ class Signatures(Case):
         self.assertNotStored("intruder")
         self.assertForwarded(good, "items", shop="a")
 
+    def test_only_a_list_has_elements(self):
+        """The step 0 also finds an object's member, whose signature must not cover its neighbours."""
+        good = {"id": "1", "mac": mac(ONE, b"1").hex()}
+        for each in ["each = body:items", "id = body:id"], ["id = body:items.0.id"]:
+            self.write_conf(self.section("signature = body:items.0.mac", "signed = {body:items.0.id}", *each, "type = is:t", provider="hmac"))
+            self.assertAnswer(self.post({"items": {"0": good, "id": "intruder"}}), 400, "signature_missing")
+            self.assertEqual(self.post({"items": [good]}).status, 200)
+        self.assertNotStored("intruder")
+
     def test_array_of_signatures_is_not_a_list_of_events(self):
         self.write_conf(self.section("signature = body:macs.0.value", "signed = {body:id}", "id = body:id", "type = is:t", provider="hmac"))
         body = {"id": "1", "macs": [{"value": mac(ONE, b"1").hex()}, {"value": "of another kind"}]}

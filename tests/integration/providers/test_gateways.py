@@ -1,5 +1,6 @@
 """Guarantees 2 and 5 for payment gateways: a notification verifies, and a checkout form or a redirect does not."""
 import base64
+import itertools
 import json
 import pathlib
 import random
@@ -151,6 +152,19 @@ class Gateways(hook.Case):
             self.assertAnswer(self.notify(name, variables, body), 200, "ignored")
             self.assertEqual([self.notify(name, variables, copy).word for copy in copies], ["duplicate"] * len(copies), (name, options))
         self.assertEqual(self.db.count("webhook_inbox"), 5)
+
+    def test_the_character_set_of_a_part_makes_no_new_event(self) -> None:
+        """UTF-16 would turn an ASCII value of even length into other characters, and its label is not signed."""
+        self.start()
+        for n, name in enumerate(("payfast", "liqpay", "robokassa")):
+            variables, body = sign(name, payment(name, "100%d" % n))
+            self.assertAnswer(self.notify(name, variables, body), 200, "ignored")
+            fields = fields_of(body)
+            for labelled, charset in itertools.product(fields, ("utf-8", "utf-16", "utf-16le", "utf-16be")):
+                label = {labelled: "Content-Type: text/plain; charset=%s\r\n" % charset}
+                parts = ('--b\r\nContent-Disposition: form-data; name="%s"\r\n%s\r\n%s\r\n' % (key, label.get(key, ""), value) for key, value in fields.items())
+                answer = self.notify(name, {**variables, "CONTENT_TYPE": "multipart/form-data; boundary=b"}, ("".join(parts) + "--b--").encode())
+                self.assertEqual(answer.word, "duplicate", (name, labelled, charset))
 
     def test_robokassa_s_signed_parameters_cannot_be_joined(self) -> None:
         self.start()

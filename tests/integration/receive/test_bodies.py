@@ -155,6 +155,14 @@ class Secrets(Bodies):
         self.post({"id": "a", "secret": SECRET})
         self.assertEqual(self.stored(), {"a": ({"id": "a", "secret": MASK}, None)})
 
+    def test_escaped_signing_key(self):
+        """PHP escapes a slash, and .NET a plus sign."""
+        self.begin()
+        for name, spelled in ("php", SECRET.replace("/", "\\/")), ("dotnet", SECRET.replace("+", "\\u002B")):
+            body = '{"id": "%s", "type": "t", "echo": "%s"}' % (name, spelled)
+            self.assertEqual([self.post(body), self.post(body)], ["ignored", "duplicate"])
+            self.assertEqual(self.stored()[name], ({"id": name, "type": "t", "echo": MASK}, None))
+
     def test_last_member_is_verified(self):
         self.begin(IN_BODY)
         self.assertEqual(self.post('{"token": "%s", "\\u0074oken": "x"}' % SECRET, status=400), "signature_mismatch")
@@ -183,6 +191,11 @@ class Forms(Bodies):
             want.update({f["id"]: text for f in fields})
         self.assertEqual({key: payload["v"] for key, (payload, _) in self.stored().items()}, want)
         self.assertEqual(self.db.count("webhook_inbox", "available_at = 'infinity'"), 0)
+
+    def test_a_signed_part_may_be_in_utf16(self):
+        self.begin()
+        self.post(multipart((b"id", "p1".encode("utf-16-le"), b"\r\nContent-Type: text/plain; charset=utf-16le"), (b"type", b"t")), MULTIPART)
+        self.assertEqual(self.stored()["p1"][0], {"id": "p1", "type": "t"})
 
     def test_unreadable(self):
         self.begin()

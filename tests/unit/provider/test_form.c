@@ -9,7 +9,8 @@
 
 static void parse(const char *text, struct form *form)
 {
-    cr_assert_eq(form_body_parse("", text, strlen(text), form), ST_OK, "%s", text);
+    cr_assert_eq(form_body_parse(scheme_find("github"), "", text, strlen(text), form), ST_OK, "%s",
+                 text);
 }
 
 /* Guards what is recorded of a form: its fields, exactly, whatever bytes they hold. */
