@@ -60,6 +60,21 @@ function adapterFor(db, dedicated) {
 }
 
 /**
+ * Awaits the work's result and, if that is a list, the promises in it: only that runs a query of postgres.js. An ORM's
+ * statement is no Promise, and would run again each time it is awaited. Work that returns at once cannot have awaited it.
+ * @param {unknown} returned
+ */
+async function complete(returned) {
+  if (Array.isArray(returned) && returned.some((each) => typeof each?.then === "function" && !(each instanceof Promise))) {
+    for (const each of returned) if (each instanceof Promise) each.catch(() => {}); // they may fail because of the rollback
+    throw new TypeError("hookonce: the work has returned a list of statements that have not run; await each of them");
+  }
+  const result = await returned;
+  if (Array.isArray(result)) await Promise.all(result.filter((each) => each instanceof Promise));
+  return result;
+}
+
+/**
  * Wraps the work so that misuse throws before the commit.
  * @param {(tx: any) => any} work
  * @param {Adapter} adapter
@@ -73,7 +88,7 @@ function checked(work, adapter, response) {
   }
   // Such work blocks every other writer, and may be waiting for the connection that it holds.
   const isLimited = adapter.dialect === "sqlite" || sizeOf(adapter.pool) === 1;
-  if (!adapter.synchronous) return async (tx) => refuseResponse(await (isLimited ? withTimeLimit(work(tx)) : work(tx)));
+  if (!adapter.synchronous) return async (tx) => refuseResponse(await (isLimited ? withTimeLimit(complete(work(tx))) : complete(work(tx))));
 
   const notSynchronous = () => new TypeError("hookonce: with this SQLite driver the work must be synchronous, or other requests' writes would join it");
   if (work.constructor.name === "AsyncFunction") throw notSynchronous();

@@ -16,11 +16,9 @@ const kind = { "postgresql:": "pg", "mysql:": "mysql", "sqlite:": "sqlite" }[pro
 const isolationLevel = process.env.APP_ISOLATION;
 const PATIENCE_MS = 300_000;
 
-async function pgPool() {
-  const { Pool } = await import("pg");
-  // ORMs do not all listen for the errors of a client that they have borrowed.
-  return new Pool({ connectionString: href }).on("error", () => {}).on("connect", (client) => client.on("error", () => {}));
-}
+// sdk_node.py writes this module from the guide's samples, so a pool has only the listeners that users are told to add.
+const pgPool = async () => (await import("./guide_pool.mjs")).createPool(href);
+const lentPgPool = async () => (await import("./guide_pool.mjs")).listenToClients(await pgPool());
 
 const mysqlPool = async (module = "mysql2/promise") => (await import(module)).createPool(href);
 
@@ -99,7 +97,7 @@ export const libraries = {
     return { db, order, raw: (tx, sql) => tx.$executeRawUnsafe(sql), read: () => db.order.count(), nested: (tx = db, work) => tx.$transaction(work) };
   },
   async drizzle() {
-    const [driver, connect] = { pg: ["node-postgres", pgPool], mysql: ["mysql2", mysqlPool], sqlite: ["better-sqlite3", sqliteFile] }[kind];
+    const [driver, connect] = { pg: ["node-postgres", lentPgPool], mysql: ["mysql2", mysqlPool], sqlite: ["better-sqlite3", sqliteFile] }[kind];
     return drizzle(driver, await connect());
   },
   drizzlePostgresJs: async () => drizzle("postgres-js", (await libraries.postgresJs()).db),
@@ -107,7 +105,7 @@ export const libraries = {
   async kysely() {
     const { Kysely, MysqlDialect, PostgresDialect, SqliteDialect, sql } = await import("kysely");
     const dialects = {
-      pg: () => new PostgresDialect({ pool: pgPool }),
+      pg: () => new PostgresDialect({ pool: lentPgPool }),
       mysql: () => new MysqlDialect({ pool: () => mysqlPool("mysql2") }),
       sqlite: () => new SqliteDialect({ database: () => sqliteFile() }),
     };

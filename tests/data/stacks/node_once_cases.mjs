@@ -105,6 +105,37 @@ function asynchronousCases(library, name) {
   test("an open transaction is refused", () =>
     apply(forward(), (tx) => assert.rejects(once(forward(), tx, assert.fail, options), /already open|needs a pool/)));
 
+  test("a returned list of statements runs, or fails the attempt", async () => {
+    const key = unique();
+    let arePromises;
+    function work(tx) {
+      const statements = [order(tx, key), order(tx, key)];
+      arePromises = statements[0] instanceof Promise;
+      return statements;
+    }
+    const error = await apply(forward(key), work).then(ignore, (error) => error);
+    assert.deepEqual(await stored(key), arePromises ? [2, 1] : [0, 0]);
+    assert.match(String(error), arePromises ? /^undefined$/ : /await each of them/);
+  });
+
+  test("an async function may return a list of queries too, and their error fails the attempt", { skip: !name.startsWith("postgresJs") }, async () => {
+    const key = unique();
+    await assert.rejects(apply(forward(key), async (tx) => [order(tx, key), order(tx, null)]), /null value/);
+    await apply(forward(key), async (tx) => [order(tx, key), order(tx, key)]);
+    assert.deepEqual(await stored(key), [2, 1]);
+  });
+
+  test("a statement that is awaited and then returned in a list runs once", async () => {
+    const key = unique();
+    async function work(tx) {
+      const statement = order(tx, key);
+      await statement;
+      return [statement];
+    }
+    await apply(forward(key), work);
+    assert.deepEqual(await stored(key), [1, 1]);
+  });
+
   test("no statement runs after a caught error", { skip: !seesErrors }, async () => {
     const key = unique();
     let ran = false;
@@ -179,6 +210,19 @@ function asynchronousCases(library, name) {
     resolve();
     await assert.rejects(rest);
     assert.deepEqual(await stored(key), [0, 0]);
+  });
+
+  test("the guide's listeners let the process survive a lost connection", { skip: kind !== "postgresql" || !["pg", "prisma", "drizzle", "kysely"].includes(name) }, async () => {
+    const key = unique();
+    async function work(tx) {
+      await order(tx, key);
+      const session = "FROM pg_stat_activity WHERE backend_xid IS NOT NULL AND backend_type = 'client backend'";
+      assert.equal(await count(`SELECT pg_terminate_backend(pid) ${session}`), 1);
+      while (await count(`SELECT 1 ${session}`)) await setImmediate();
+    }
+    await assert.rejects(apply(forward(key), work), (error) => !(error instanceof assert.AssertionError));
+    await apply(forward(key), (tx) => order(tx, key));
+    assert.deepEqual(await stored(key), [1, 1]);
   });
 
   test("work that waits for its own connection is rolled back", { skip: name !== "kysely" || kind !== "sqlite" }, async (context) => {

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import example_apps
 import hook
+import restarts
 from forward_case import STRIPE, Forward
 from pooler import Pooler
 
@@ -29,6 +30,21 @@ BEGIN
     RETURN NULL;
 END $$;
 CREATE TRIGGER trap AFTER INSERT ON orders FOR EACH ROW EXECUTE FUNCTION trap()"""
+
+
+@hook.slow
+class Restarts(Forward):
+    def test_each_survives_a_restart_of_its_database(self):
+        self.db.sql(example_apps.TABLE)
+        for command in example_apps.php, example_apps.django, example_apps.node:
+            with self.subTest(command.__name__):
+                self.write_conf(STRIPE + example_apps.configuration(self.app.url))
+                self.db.sql("TRUNCATE orders, webhook_inbox, outbox CASCADE")
+                for name in restarts.NAMES:
+                    self.deliver(example_apps.checkout(name))
+                example = example_apps.Application(command, self.db.url)
+                self.addCleanup(example.kill)
+                restarts.assert_survives(self, example, self.db, lambda: hook.cluster("restart"))
 
 
 @hook.slow

@@ -14,6 +14,7 @@ import unittest
 import guides
 import hook
 import npm
+import restarts
 import route_check
 import sdk_node
 import stack_apps
@@ -91,6 +92,8 @@ class Guide(WithApplication):
 
     def test_express_with_pg(self):
         self.assertExample(PostgreSQL, guides.blocks("node", "Call once()")[0], "node")
+        self.store.sql("DELETE FROM orders")
+        restarts.assert_survives(self, self.shop, self.store, self.store.restart)
 
     def test_sqlite_and_commonjs(self):
         self.assertExample(SQLite, guides.blocks("node-package", "SQLite")[0], sdk_node.node())

@@ -12,9 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hook
 import php_apps
+import restarts
 import route_check
 import stack_signer
-from app_databases import ALL, SQLite
+from app_databases import ALL, PostgreSQL, SQLite
 from example_apps import GUIDE_URL, checkout, orders
 from forward_case import STRIPE, Forward
 from library_version import VERSION
@@ -111,6 +112,18 @@ class Guides(Forward):
 
     def test_symfony(self):
         self.follow(SymfonyGuide)
+
+    def test_each_survives_a_restart_of_its_database(self):
+        """The samples for PDO and Symfony are set up for SQLite, so they get another DSN."""
+        store = PostgreSQL()
+        self.addCleanup(store.close)
+        for stack in PdoGuide, LaravelGuide, SymfonyGuide:
+            store.reset()
+            with self.subTest(stack.__name__), contextlib.closing(stack(store)) as shop:
+                script = (shop.directory / "index.php").read_text()
+                script = script.replace("sqlite:shop.sqlite", "pgsql:host=127.0.0.1;port=%d;dbname=app;user=postgres" % store.port)
+                shop.write("index.php", script.replace("'driver' => 'pdo_sqlite', 'path' => 'var/data.db'", "'url' => '%s'" % store.url))
+                restarts.assert_survives(self, shop, store, store.restart)
 
 
 @hook.slow

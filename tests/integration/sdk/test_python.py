@@ -15,6 +15,7 @@ import zipfile
 import conda
 import guides
 import hook
+import restarts
 import route_check
 import stack_apps
 from app_databases import MariaDB, PostgreSQL, SQLite
@@ -31,8 +32,7 @@ import os
 import django.conf, django.core.management, django.urls
 django.conf.settings.configure(
     ALLOWED_HOSTS=["127.0.0.1"], INSTALLED_APPS=["webhook_marks", "shop"], MIDDLEWARE=["django.middleware.csrf.CsrfViewMiddleware"],
-    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": os.environ["APP_DATABASE"].removeprefix("sqlite://"),
-                           "ATOMIC_REQUESTS": True, "OPTIONS": {"timeout": 300}}},
+    DATABASES={"default": {"ATOMIC_REQUESTS": True, **%r}},
     ROOT_URLCONF="__main__", SECRET_KEY="test")
 django.setup()
 from shop.views import stripe_webhook
@@ -92,12 +92,16 @@ class Wheel(unittest.TestCase):
 class Example(stack_apps.Application):
     variables = {"STRIPE_WEBHOOK_SECRET": hook.SECRET, "HOOKONCE_SECRET": hook.SECRET}
 
+    def set_database_url(self, sqlite, postgresql):
+        db = self.database
+        self.env["DATABASE_URL"] = "%s:///%s?timeout=300" % (sqlite, db.name) if db.driver == "sqlite" else db.url.replace("postgresql", postgresql, 1)
+
 
 class FlaskExample(Example):
     def install(self):
         pip_install("python", self.directory)
         self.write("app.py", guides.blocks("python", "Flask")[0])
-        self.env["DATABASE_URL"] = "sqlite:///%s?timeout=300" % self.database.name
+        self.set_database_url("sqlite", "postgresql+psycopg")
         return [conda.program("python"), "-m", "flask", "run", "--port", str(self.port)]
 
 
@@ -106,7 +110,7 @@ class FastAPIExample(Example):
         pip_install("python", self.directory)
         self.database.sql(guides.blocks("python", "Install")[1])
         self.write("app.py", guides.blocks("python", "FastAPI")[0])
-        self.env["DATABASE_URL"] = "sqlite+aiosqlite:///%s?timeout=300" % self.database.name
+        self.set_database_url("sqlite+aiosqlite", "postgresql+asyncpg")
         return [conda.program("python"), "-m", "uvicorn", "--port", str(self.port), "app:app"]
 
 
@@ -116,7 +120,10 @@ class DjangoExample(Example):
         (self.directory / "shop").mkdir()
         self.write("shop/models.py", DJANGO_MODELS)
         self.write("shop/views.py", guides.blocks("django", "Call once() in your view")[0])
-        self.write("manage.py", DJANGO_PROJECT)
+        db = self.database
+        settings = {"sqlite": {"ENGINE": "django.db.backends.sqlite3", "OPTIONS": {"timeout": 300}},
+                    "pgsql": {"ENGINE": "django.db.backends.postgresql", "HOST": db.host, "PORT": db.port, "USER": db.user}}
+        self.write("manage.py", DJANGO_PROJECT % {"NAME": db.name, **settings[db.driver]})
         self.shell("python manage.py migrate")
         return [conda.program("python"), "manage.py", "runserver", "--noreload", str(self.port)]
 
@@ -152,6 +159,13 @@ class Guides(Forward):
 
     def test_django(self):
         self.follow(DjangoExample)
+
+    def test_each_survives_a_restart_of_its_database(self):
+        store = server(PostgreSQL)
+        for example in FlaskExample, FastAPIExample, DjangoExample:
+            store.reset()
+            with self.subTest(example.__name__), contextlib.closing(example(store)) as shop:
+                restarts.assert_survives(self, shop, store, store.restart)
 
 
 class WithBinaryLog(MariaDB):

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import guides
 import hook
+import restarts
 import route_check
 import sdk_ruby
 import stack_apps
@@ -350,7 +351,7 @@ module Stripe
 end
 """
 PROJECT = {
-    "Gemfile": "".join('gem "%s"\n' % name for name in ("railties", "activerecord", "sqlite3", "puma")),
+    "Gemfile": "".join('gem "%s"\n' % name for name in ("railties", "activerecord", "sqlite3", "pg", "puma")),
     "Rakefile": 'require_relative "config/application"\nRails.application.load_tasks\n',
     "bin/rails": '#!/usr/bin/env ruby\nAPP_PATH = File.expand_path("config/application")\nrequire "bundler/setup"\nrequire "rails/commands"\n',
     "config.ru": 'require_relative "config/environment"\nrun Rails.application\n',
@@ -379,7 +380,8 @@ class NewProject(stack_apps.Application):
     variables = SECRETS
 
     def shell(self, script):
-        self.env.update(HOME=str(self.directory), PATH=hook.BUILD + ":" + self.env["PATH"], DATABASE_URL="sqlite3:%s?timeout=300000" % self.database.name)
+        url = "sqlite3:%s?timeout=300000" % self.database.name if self.database.driver == "sqlite" else self.database.url
+        self.env.update(HOME=str(self.directory), PATH=hook.BUILD + ":" + self.env["PATH"], DATABASE_URL=url)
         run = subprocess.run(["sh", "-ec", script], cwd=self.directory, env=self.env, timeout=hook.PATIENCE, text=True,
                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         assert run.returncode == 0, run.stdout
@@ -452,6 +454,14 @@ class Guide(Requests, Forward):
         self.assertStored(0)
 
 
+@hook.slow
+class GuideOnPostgreSQL(Requests, unittest.TestCase):
+    database, stack = staticmethod(lambda: server(PostgreSQL)), NewProject
+
+    def test_it_survives_a_restart_of_its_database(self):
+        restarts.assert_survives(self, self.shop, self.store, self.store.restart)
+
+
 class Sinatra(sdk_ruby.WithGem):
     variables = {**SECRETS, "APP_ENV": "production"}
 
@@ -491,6 +501,9 @@ class WithoutRails(Requests, unittest.TestCase):
         self.assertEqual(self.post(Hookonce_Signature=stack_signer.signature(b"other")), (403, None))
         self.assertEqual([self.post(), self.post()], [(200, KEY)] * 2)
         self.assertStored(1)
+
+    def test_it_survives_a_restart_of_its_database(self):
+        restarts.assert_survives(self, self.shop, self.store, self.store.restart)
 
     def test_a_failed_callback_is_reported_in_the_headers(self):
         self.assertEqual(self.post(path="/late"), (200, KEY))

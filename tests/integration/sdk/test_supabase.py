@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hook
 import route_check
+import restarts
 import sdk_supabase
 import stack_signer
 from app_databases import PostgreSQL
@@ -46,6 +47,9 @@ class AsPrinted(unittest.TestCase):
         with ThreadPoolExecutor(8) as threads:
             self.assertEqual(set(threads.map(self.post, [checkout("cs")] * 16)), {(200, KEY)})
         self.assertStored(["cs"], 1)
+
+    def test_it_survives_a_restart_of_its_database(self):
+        restarts.assert_survives(self, self.shop, self.store, self.store.restart)
 
     def test_an_ignored_type_is_confirmed(self):
         self.assertEqual(self.post(hook.event("evt_1", "invoice.paid", {"id": "in_1"})), (200, KEY))

@@ -188,5 +188,8 @@ class PostgreSQL(Database):
     def kill(self):
         hook.cluster("kill", self.directory)
 
+    def restart(self):
+        hook.cluster("restart", self.directory)
+
 
 ALL = (MariaDB, SQLite, PostgreSQL)

@@ -5,10 +5,12 @@ The libraries need a newer Node than Debian's, which comes from conda-forge. app
 import hashlib
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
 import conda
+import guides
 import hook
 import npm
 import stack_apps
@@ -51,6 +53,13 @@ def generate_prisma(directory):
         subprocess.run([node(), "../node_modules/prisma/build/index.js", "generate", "--no-hints"], cwd=directory, env=env, check=True, timeout=hook.PATIENCE)
 
 
+def guide_pool():
+    """A module that creates a pool of pg as the guide does."""
+    pool = re.search(r"const pool = (.*)", guides.blocks("node", "Call once()")[0])[1].replace("process.env.DATABASE_URL", "url")
+    listener, = guides.blocks("node", "Drizzle and Kysely on pg")
+    return 'import pg from "pg";\nexport const createPool = (url) => %s\nexport const listenToClients = (pool) => %s' % (pool, listener)
+
+
 def create_project(directory, prisma=False, package=None):
     """Gives a directory the libraries, the tests' modules, and the package: the built one, or a directory of sources."""
     cache, modules = npm.install(*PACKAGES), pathlib.Path(directory, "node_modules")
@@ -64,6 +73,7 @@ def create_project(directory, prisma=False, package=None):
         subprocess.run(["tar", "-xzf", TARBALL, "-C", modules, "--transform=s/^package/hookonce/"], check=True)
     for module in "node_databases.mjs", "node_steps.mjs":
         shutil.copy(stack_apps.SOURCES / module, directory)
+    pathlib.Path(directory, "guide_pool.mjs").write_text(guide_pool())
     if prisma:
         name = "prisma-" + hashlib.sha256(PRISMA_SCHEMA.encode()).hexdigest()[:8]
         pathlib.Path(directory, "prisma").symlink_to(npm.derived(cache, name, generate_prisma))
