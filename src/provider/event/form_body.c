@@ -254,6 +254,12 @@ const char *form_body_charset(const char *content_type, const char *otherwise)
 
 /* A wide character set changes even ASCII text, such as an id. So a part cannot have one if the
  * signature covers only fields, and anybody could add the label to a signed request. */
+static bool allows_wide(const struct scheme *scheme)
+{
+    return strstr(scheme->signed_text, "{body}") != NULL ||
+           strcmp(scheme->signed_text, SIGNED_NONE) == 0 || scheme->jwt.on;
+}
+
 enum status form_body_parse(const struct scheme *scheme, const char *content_type, const char *body,
                             size_t len, struct form *form)
 {
@@ -264,7 +270,7 @@ enum status form_body_parse(const struct scheme *scheme, const char *content_typ
 
     if (status == ST_OK)
         form->charset = declared_charset(form, type);
-    form->allows_wide = scheme_signs(scheme, "{body}") || scheme_sends_secret(scheme);
+    form->allows_wide = allows_wide(scheme);
     return status;
 }
 
