@@ -97,7 +97,7 @@ struct conf_forwards {
 
 /* The printf format of the note for an endpoint that forwards and has more than one secret. */
 #define CONF_SEVERAL_SECRETS                                                                       \
-    "the secrets of endpoint %s are equally trusted: an event that any of them verifies is forwarded as genuine. Use several only during a rotation; a test mode or another account needs an endpoint of its own"
+    "the secrets of endpoint %s are equally trusted: an event that any of them verifies is forwarded as genuine. A test mode or another account needs an endpoint of its own"
 
 struct conf_endpoint {
     const char *name;    /* stored in the column "endpoint" of receipts */
