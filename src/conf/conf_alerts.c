@@ -201,7 +201,7 @@ const struct conf_key conf_alert_keys[] = {
      .wrong = "must be on or off", .job = JOB_ALERT,
      .help = "send alerts after requests for /healthz"},
 };
-const size_t conf_alert_count = ARRAY_LEN(conf_alert_keys);
+CONF_KEYS_COUNTED(conf_alert_keys, CONF_ALERT_KEYS);
 
 const char *conf_channel_error(const struct conf_alerts *alerts, const struct conf_channel *channel)
 {

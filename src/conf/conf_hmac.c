@@ -388,4 +388,4 @@ const struct conf_key conf_hmac_keys[] = {
     {CONF_ENDPOINT, "verify_token", CONF_SECRETS, IN_ENDPOINT(written_token), .of = OF_HMAC,
      .hashes = true, .help = "token required in Meta's verification request"},
 };
-const size_t conf_hmac_count = ARRAY_LEN(conf_hmac_keys);
+CONF_KEYS_COUNTED(conf_hmac_keys, CONF_HMAC_KEYS);

@@ -105,4 +105,4 @@ const struct conf_key conf_jwt_keys[] = {
     {CONF_ENDPOINT, "package_name", CONF_TEXT, IN_ENDPOINT(own.packages), .of = OF_HMAC,
      .check = check_packages, .help = "the apps whose Google Play notifications are accepted"},
 };
-const size_t conf_jwt_count = ARRAY_LEN(conf_jwt_keys);
+CONF_KEYS_COUNTED(conf_jwt_keys, CONF_JWT_KEYS);

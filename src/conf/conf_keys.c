@@ -330,7 +330,7 @@ const struct conf_key conf_main_keys[] = {
      .job = JOB_RECONCILE,
      .help = "API key for reconcile and mollie-classic; PayPal: CLIENT_ID:SECRET"},
 };
-const size_t conf_main_count = ARRAY_LEN(conf_main_keys);
+CONF_KEYS_COUNTED(conf_main_keys, CONF_MAIN_KEYS);
 
 #define A_TIME "must be forever, or a time of at most 100 years, such as 90d, 6 months or 2 years"
 

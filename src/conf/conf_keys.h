@@ -307,15 +307,28 @@ void conf_show(const struct conf_key *key, const struct conf_target *target, str
  * (conf_hmac.c), sinks and forwarding (conf_sink.c). */
 extern const struct conf_key conf_main_keys[], conf_hmac_keys[], conf_sink_keys[],
     conf_forward_keys[];
-extern const size_t conf_main_count, conf_hmac_count, conf_sink_count, conf_forward_count;
 /* The keys of a JWT (conf_jwt.c), a provider's retries (retry.c) and [alerts] (conf_alerts.c). */
-extern const struct conf_key conf_jwt_keys[];
-extern const size_t conf_jwt_count;
-extern const struct conf_key conf_retry_keys[];
-extern const size_t conf_retry_count;
-extern const struct conf_key conf_alert_keys[];
-extern const size_t conf_alert_count;
+extern const struct conf_key conf_jwt_keys[], conf_retry_keys[], conf_alert_keys[];
 extern const struct conf_key conf_retention_keys[KEEP_KINDS];
+
+/* The tables' lengths. They are constants, so that the build can compare their sum with the room
+ * that a section has for its keys' lines. */
+enum {
+    CONF_MAIN_KEYS = 33,
+    CONF_RETRY_KEYS = 7,
+    CONF_HMAC_KEYS = 27,
+    CONF_JWT_KEYS = 3,
+    CONF_SINK_KEYS = 15,
+    CONF_FORWARD_KEYS = 9,
+    CONF_ALERT_KEYS = 15,
+};
+_Static_assert(CONF_MAIN_KEYS + CONF_RETRY_KEYS + CONF_HMAC_KEYS + CONF_JWT_KEYS + CONF_SINK_KEYS +
+                       CONF_FORWARD_KEYS + CONF_ALERT_KEYS + KEEP_KINDS <=
+                   CONF_KEYS_MAX,
+               "raise CONF_KEYS_MAX in conf/conf.h");
+/* Follows the definition of a table. */
+#define CONF_KEYS_COUNTED(table, length)                                                           \
+    _Static_assert(ARRAY_LEN(table) == (length), "correct " #length " in conf_keys.h")
 
 /* Stops purge if a line that was not understood may be meant as a keep_ key. */
 void conf_suspect_retention(struct conf_reader *r, const char *line);

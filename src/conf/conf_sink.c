@@ -371,7 +371,7 @@ const struct conf_key conf_sink_keys[] = {
      .show = show_aggregate_type, .own_section = true, .of_messages = true, .job = JOB_ROUTE,
      .help = "send only these aggregate types"},
 };
-const size_t conf_sink_count = ARRAY_LEN(conf_sink_keys);
+CONF_KEYS_COUNTED(conf_sink_keys, CONF_SINK_KEYS);
 
 /* Returns whether a type matches one of the patterns, ignoring case. No patterns match
  * everything. */
@@ -557,4 +557,4 @@ const struct conf_key conf_forward_keys[] = {
      .wrong = "must be on or off", .job = JOB_SEND,
      .help = "the application must confirm each forward"},
 };
-const size_t conf_forward_count = ARRAY_LEN(conf_forward_keys);
+CONF_KEYS_COUNTED(conf_forward_keys, CONF_FORWARD_KEYS);

@@ -8,21 +8,20 @@
 
 const struct conf_key *conf_key_at(size_t n)
 {
-    static const size_t retention_count = KEEP_KINDS;
     static const struct {
         const struct conf_key *keys;
-        const size_t *count;
+        size_t count;
     } tables[] = {
-        {conf_main_keys, &conf_main_count},   {conf_retry_keys, &conf_retry_count},
-        {conf_hmac_keys, &conf_hmac_count},   {conf_jwt_keys, &conf_jwt_count},
-        {conf_sink_keys, &conf_sink_count},   {conf_forward_keys, &conf_forward_count},
-        {conf_alert_keys, &conf_alert_count}, {conf_retention_keys, &retention_count},
+        {conf_main_keys, CONF_MAIN_KEYS},   {conf_retry_keys, CONF_RETRY_KEYS},
+        {conf_hmac_keys, CONF_HMAC_KEYS},   {conf_jwt_keys, CONF_JWT_KEYS},
+        {conf_sink_keys, CONF_SINK_KEYS},   {conf_forward_keys, CONF_FORWARD_KEYS},
+        {conf_alert_keys, CONF_ALERT_KEYS}, {conf_retention_keys, KEEP_KINDS},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
-        if (n < *tables[i].count)
+        if (n < tables[i].count)
             return &tables[i].keys[n];
-        n -= *tables[i].count;
+        n -= tables[i].count;
     }
     return NULL;
 }

@@ -180,4 +180,4 @@ const struct conf_key conf_retry_keys[] = {
      2L * RETRY_WINDOW_MAX, .wrong = "must be a duration from 1s to 180d",
      .help = "how long the id of a recurring type counts as a duplicate"},
 };
-const size_t conf_retry_count = ARRAY_LEN(conf_retry_keys);
+CONF_KEYS_COUNTED(conf_retry_keys, CONF_RETRY_KEYS);
