@@ -6,6 +6,10 @@
 #include "postgres/db_gate.sql.h"
 #include "sqlstate.h"
 
+_Static_assert(
+    DB_SCHEMA_OLDEST == 50 && DB_SCHEMA_OLDEST_RECEIVING == 46,
+    "db_gate_catalogue in db_gate.sql must name a column that each of these versions has added");
+
 enum { INBOX, HANDLERS, VERSION }; /* the first columns of the version check */
 
 bool db_require_schema(struct db *db, bool required)

@@ -49,6 +49,6 @@ SELECT current_database(), to_regclass('webhook_handlers')::oid,
        CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_proc ON pronamespace = relnamespace
                           WHERE inbox.oid = 'webhook_inbox'::regclass AND proname = 'hookonce_binding_removed')
                  AND EXISTS (SELECT FROM pg_attribute
-                              WHERE attrelid IN ('webhook_inbox'::regclass, to_regclass('hookonce_sinks'))
-                                AND attname = CASE $oldest WHEN 46 THEN 'park_reason' ELSE 'text_match' END)
+                              WHERE attrelid IN ('webhook_inbox'::regclass, to_regclass('hookonce_exemptions'))
+                                AND attname = CASE $oldest WHEN 46 THEN 'park_reason' ELSE 'section' END)
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer

@@ -126,8 +126,9 @@ class Schema46(Outdated):
 
 
 @hook.slow
-class Schema48(Schema46):
-    version = 48
+class PreviousSchema(Schema46):
+    """The last schema that is too old for all but a responder."""
+    version = int(re.search(r"define DB_SCHEMA_OLDEST (\d+)", pathlib.Path(hook.ROOT, "include/postgres/db.h").read_text())[1]) - 1
 
 
 class Schema45(Outdated):
