@@ -723,6 +723,7 @@ class Findings(health_case.Case):
                 return {name.lower() for name in re.findall(pattern, f.read(), re.M)}
         codes = {*SCENARIOS, "archive_outdated"}  # that one needs make dist: tests/hosts/test_bundled.py
         self.assertEqual(find(r"^    FINDING_(\w+),", "include/admin/findings.h"), codes)
+        self.assertEqual(find(r"^    \[FINDING_(\w+)\]", "src/dashboard/findings.c"), codes)
         self.assertEqual(find(r"^### `(\w+)`$", "src/doc/reference/findings.md"), codes)
 
 
