@@ -116,7 +116,8 @@ static enum lack lack_of(const struct conf_sink *sink, const struct db_rows *row
     return LACKS_SOME_CONFIRMATIONS;
 }
 
-/* The application may have applied these, so a retry is the last step. */
+/* The application may have applied these. The search for their effect comes before the repair,
+ * because a route that works again gets the waiting retries at once. */
 static void advise_unconfirmed(const struct finding *f, enum lack lack, const char *application,
                                char out[FINDING_DETAIL_MAX])
 {
@@ -136,23 +137,23 @@ static void advise_unconfirmed(const struct finding *f, enum lack lack, const ch
     if (lack == LACKS_TEXT)
         snprintf(
             out, FINDING_DETAIL_MAX,
-            "%s has never responded with the expected text. If its response means success, correct success_text: "
-            "each attempt may then have applied these, so look for the effect of each one%s. "
-            "If it is there, remove its duplicates and %s. Otherwise fix the application, then retry",
+            "%s has never responded with the expected text. If its response means success, "
+            "each attempt may have applied these, so first look for the effect of each one%s. "
+            "If it is there, remove its duplicates and %s. Only then correct success_text or fix the application, and retry the rest",
             application, list, skip);
     else if (lack == LACKS_ALL_CONFIRMATIONS)
         snprintf(
             out, FINDING_DETAIL_MAX,
             "once = on is set, but %s has never confirmed a forward: its route has no library or does not call it, a proxy strips Hookonce-Applied, or another page responds, such as a bot check. "
-            "Unless it is such a page, the application has probably applied these, so a retry would repeat their effect: install the library, or set once = off. "
-            "Then look for the effect of each one%s. If it is there, %s. Retry only the rest",
+            "Unless it is such a page, the application has probably applied these, so a retry would repeat their effect. "
+            "First look for the effect of each one%s. If it is there, %s. Only then install the library, or set once = off, and retry the rest",
             application, list, skip);
     else
-        snprintf(out, FINDING_DETAIL_MAX,
-                 "%s may have applied these, even more than once. Look for the effect of "
-                 "each one%s. If it is there, remove its duplicates and %s. Fix the application "
-                 "before you retry the rest",
-                 application, list, skip);
+        snprintf(
+            out, FINDING_DETAIL_MAX,
+            "%s may have applied these, even more than once. First look for the effect of "
+            "each one%s. If it is there, remove its duplicates and %s. Only then fix the application, which may get a waiting retry at once, and retry the rest",
+            application, list, skip);
 }
 
 /* Tells whether no endpoint has this forward any more, so that no dispatcher attempts it. A section

@@ -75,7 +75,7 @@ class ForwardOnly(alert_case.Case):
         self.fail_on()
         advice = self.findings()[0]["advice"]
         self.assertNotRegex(advice, JARGON)
-        self.assertIn("Retry only the rest", self.text(""))
+        self.assertRegex(self.text(""), "First look for the effect.*Only then install the library.*retry the rest")
         self.assertIn("evt_1", self.ok(*re.search("hookonce (list .*?) lists", advice)[1].split()))
         self.ok(*re.search("hookonce (skip .*? TEXT)", advice)[1].replace("ID", "evt_1").split(), "--yes")
         self.assertEqual(self.codes(), [])
