@@ -33,6 +33,10 @@ struct repair {
     char remedy[REPAIR_TEXT_MAX];   /* SQL that removes the obstacle; may be "" */
     char report[REPAIR_REPORT_MAX]; /* lines: every repaired object, every replaced definition */
     bool lost_grants;               /* an object was created anew, without its earlier grants */
+    /* schema_migrate also gives hookonce's objects to the inbox's owner. */
+    char owner[REPAIR_TEXT_MAX];  /* that role, quoted */
+    int64_t handed_over;          /* how many objects it has got */
+    char strays[REPAIR_TEXT_MAX]; /* those that the session's role may not give away; "": none */
 };
 
 /* Fills in *repair and changes nothing. Reads only the catalogue and the version. Does not find the

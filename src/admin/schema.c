@@ -5,6 +5,8 @@
 #include "common/clock.h"
 #include "postgres/locks.sql.h"
 
+#include <stdio.h>
+
 /* These find out whether a migration was applied. Before version 9, migrations were recorded in
  * schema_migrations, a name that other programs use too. */
 static const char has_table_sql[] = "SELECT to_regclass('hookonce_versions') IS NOT NULL";
@@ -148,6 +150,33 @@ static const char first_lock_sql[] =
     "  IF to_regclass('webhook_handlers') IS NOT NULL THEN LOCK webhook_handlers; END IF;\n"
     "END $$";
 
+/* The columns of schema_strays. */
+enum { STRAYS_COUNT, STRAYS_OWNER, STRAYS_NAMES, STRAYS_SCRIPT };
+
+/* Gives hookonce's objects to the inbox's owner, and notes those that remain with another role. */
+static enum status hand_over(struct db *db, struct repair *repair)
+{
+    struct db_rows *before = NULL, *after = NULL;
+    enum status status = repair_query(db, schema_strays_sql, NULL, &before);
+
+    if (status != ST_OK || db_number(before, 0, STRAYS_COUNT) == 0)
+        goto out;
+    if (db_value(before, 0, STRAYS_SCRIPT) != NULL)
+        status = db_script(db, db_value(before, 0, STRAYS_SCRIPT));
+    if (status == ST_OK)
+        status = repair_query(db, schema_strays_sql, NULL, &after);
+    if (status != ST_OK)
+        goto out;
+    snprintf(repair->owner, sizeof(repair->owner), "%s", db_value(before, 0, STRAYS_OWNER));
+    repair->handed_over = db_number(before, 0, STRAYS_COUNT) - db_number(after, 0, STRAYS_COUNT);
+    if (db_number(after, 0, STRAYS_COUNT) > 0)
+        snprintf(repair->strays, sizeof(repair->strays), "%s", db_value(after, 0, STRAYS_NAMES));
+out:
+    db_rows_free(before);
+    db_rows_free(after);
+    return status;
+}
+
 static enum status migrate_all(struct db *db, struct repair *repair, int *count)
 {
     enum status status = db_query(db, lock_migrations_sql, NULL, NULL);
@@ -168,7 +197,7 @@ static enum status migrate_all(struct db *db, struct repair *repair, int *count)
             *count += status == ST_OK;
         }
     }
-    return status;
+    return status == ST_OK ? hand_over(db, repair) : status;
 }
 
 static enum status try_migrate(struct db *db, struct repair *repair, int *applied)

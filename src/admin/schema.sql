@@ -126,6 +126,40 @@ SELECT string_agg(DISTINCT role, ', '), string_agg(DISTINCT c.oid::regclass::tex
    AND given.grantee NOT IN (SELECT grantee FROM pg_attribute, aclexplode(attacl)
                               WHERE attrelid = inbox.oid)
 
+-- name: schema_strays
+-- Follows schema_objects.sql. Finds those of hookonce's objects that do not belong to the inbox's owner, because another role
+-- has created them in a migration. The owner's pg_dump fails on such a table, and so does the owner's next migration of any of
+-- them. Indexes, triggers and identity sequences follow their table.
+-- Returns their number, the owner, a description, and a script that hands over those that this role may; else null.
+, inbox AS (
+  SELECT relnamespace AS schema, relowner AS owner FROM pg_class WHERE oid = to_regclass('webhook_inbox')
+), found (kind, name, holder) AS (
+  SELECT kind, c.oid::regclass::text, relowner
+    FROM inbox, objects, pg_class AS c
+   WHERE until IS NULL AND relname = name::name AND relnamespace = schema
+     AND kind = CASE relkind WHEN 'r' THEN 'table' WHEN 'p' THEN 'table' WHEN 'v' THEN 'view' WHEN 'S' THEN 'sequence' END
+  UNION ALL
+  SELECT kind, p.oid::regprocedure::text, proowner
+    FROM inbox, objects, pg_proc AS p
+   WHERE until IS NULL AND kind = 'function' AND proname = split_part(name, '(', 1)::name AND pronamespace = schema
+     AND name = format('%s(%s)', proname, oidvectortypes(proargtypes))
+), strays AS (
+  -- A role that can migrate has the owner's privileges. Any other holder keeps its access by a grant.
+  SELECT found.*, owner, row_number() OVER (ORDER BY kind <> 'table', name) AS n,
+         format('ALTER %s %s OWNER TO %s;', kind, name, owner::regrole)
+           || CASE WHEN pg_has_role(holder, owner, 'USAGE') THEN ''
+                   ELSE format('GRANT ALL ON %s %s TO %s;', nullif(kind, 'view'), name, holder::regrole) END AS statements
+    FROM found, inbox WHERE holder <> owner
+)
+SELECT count(*), min(owner::regrole::text),
+       string_agg(format('%s %s (%s)', kind, name, holder::regrole), ', ' ORDER BY n) FILTER (WHERE n <= 3)
+         || CASE WHEN count(*) > 3 THEN format(' and %s more', count(*) - 3) ELSE '' END,
+       -- Requests lock webhook_handlers first, and so must whoever locks the other tables.
+       'DO ' || quote_literal('BEGIN LOCK webhook_handlers;'
+                              || string_agg(statements, ' ' ORDER BY n) FILTER (WHERE pg_has_role(holder, 'USAGE'))
+                              || ' EXCEPTION WHEN insufficient_privilege THEN NULL; END')
+  FROM strays
+
 -- name: schema_close_functions
 -- Begins db/roles.sql, and the grants of hookonce setup.
 DO $$ -- A restore without privileges lets any role call the functions that run as their owner.

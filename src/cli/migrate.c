@@ -152,13 +152,30 @@ static void build_early_index(struct db *db)
     db_rows_free(rows);
 }
 
+static bool has_repaired(const struct repair *repair, int applied)
+{
+    return repair->objects[0] != '\0' || (applied == 0 && repair->handed_over > 0);
+}
+
+static void print_owners(const struct repair *repair)
+{
+    if (repair->handed_over > 0)
+        printf("gave %lld of hookonce's objects to the inbox's owner, %s\n",
+               (long long)repair->handed_over, repair->owner);
+    if (repair->strays[0] != '\0')
+        cmd_warn(
+            "some of hookonce's objects do not belong to the inbox's owner, %s, so that role's pg_dump and upgrades may fail: %s. To hand them over, migrate once as a superuser, such as postgres",
+            repair->owner, repair->strays);
+}
+
 /* Prints what was repaired, the schema version, and after an upgrade the previous one. */
 static void print_result(const struct repair *repair, int applied)
 {
     int newest = migrations[migrations_count - 1].version;
-    bool repaired = repair->objects[0] != '\0';
+    bool repaired = has_repaired(repair, applied);
 
     fputs(repair->report, stdout);
+    print_owners(repair);
     if (repair->lost_grants)
         puts("if other roles use hookonce's tables or functions, grant their privileges again with "
              "db/roles.sql");
@@ -173,12 +190,17 @@ static void print_result(const struct repair *repair, int applied)
     printf("\n");
 }
 
-static enum status adopt_restored(struct db *db, bool *advanced)
+static enum status adopt_restored(struct db *db, const struct cmd *cmd, bool *advanced)
 {
+    struct command c = {.cmd = cmd, .db = db};
+    struct actor *actor = cmd_actor(&c, NULL);
     enum status status = restore_adopt(db, advanced);
 
+    actor_append(actor, "restored", NULL);
     if (status == ST_OK)
         status = bindings_refresh(db);
+    if (status == ST_OK)
+        status = audit_record(db, actor, 0);
     return status == ST_OK ? status : cmd_db_fail(db, status);
 }
 
@@ -208,11 +230,13 @@ static enum status migrate(struct db *db, const struct cmd *cmd, struct migrate_
     if (status != ST_OK)
         return explain_failure(db, status);
     print_result(&repair, applied);
-    if (applied > 0 || repair.objects[0] != '\0')
-        status = audit_record(
-            db, cmd_actor(&c, repair.objects[0] != '\0' ? "repaired the schema" : NULL), applied);
+    if (has_repaired(&repair, applied))
+        status = audit_record(db, cmd_actor(&c, "repaired the schema"), applied);
+    else if (applied > 0)
+        status = audit_record(db, cmd_actor(&c, NULL), applied);
     if (status == ST_OK)
-        status = options.restored ? adopt_restored(db, &advanced) : restore_detect(db, &advanced);
+        status =
+            options.restored ? adopt_restored(db, cmd, &advanced) : restore_detect(db, &advanced);
     if (advanced)
         puts(RESTORE_NOTICE);
     if (status == ST_OK)

@@ -88,6 +88,10 @@ MUTANTS = {
         ("a migration lacks its index", [("src/admin/schema.sql", "HAVING bool_or(attname = 'purged_digest')", "HAVING false")],
          ["upgrade/test_large_inbox.py::LargeInbox::test_before_that_index"]),
     ),
+    11: (
+        ("migrate keeps what it creates", [("src/admin/schema.sql", "WHERE holder <> owner", "WHERE false")],
+         ["upgrade/test_owners.py::Owners::test_a_superuser_upgrades"]),
+    ),
     12: (
         ("an action takes rows that were not counted", [("src/admin/events_change.sql", "(:receipt_qualifies AND (", "(:receipt_qualifies OR (")],
          ["cli/test_actions.py::Confirmation::test_only_counted_events"]),

@@ -43,6 +43,7 @@ class Restored(Forward):
     def documented(self, url):
         self.assertIn("hookonce migrate --restored --database", "".join(guides.blocks("backup", "hookonce's database was restored or rebuilt")))
         self.assertIn("was restored", self.cli("migrate", "--restored", "--database", url))
+        self.assertIn("migrate --restored", self.cli("log", "--database", url))
 
     def test_dump(self):
         """The same dump is restored four times."""
