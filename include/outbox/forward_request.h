@@ -9,9 +9,16 @@
 #include "postgres/db.h"
 #include "provider/resign.h"
 
+/* Begins the last_error of a forward that was not signed, because it is of Stripe's test mode. This
+ * is a code, like those of inbox/receipt_codes.h, and never changes. */
+#define CODE_TEST_MODE "test-mode event, which the route could take for a live one"
+/* How to send such an event all the same. */
+#define TEST_MODE_SETTING "set livemode = false if the endpoint is only for tests"
+
 /* Reads a receipt and builds its request. The endpoint need not forward. sink: where the request
- * goes, or NULL. ST_REFUSED: the receipt is missing, purged or erased. Otherwise fails like resign.
- */
+ * goes; NULL: it is only inspected, and must not be sent. ST_REFUSED: the receipt is missing,
+ * purged or erased. ST_CONF: the event is of test mode, and could get a live signature. Otherwise
+ * fails like resign. */
 enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
                             const char *event_id, const struct conf_sink *sink,
                             struct signed_request *out) MUST_CHECK;

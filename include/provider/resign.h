@@ -27,8 +27,9 @@ struct resign_target {
 /* Any part may hold a secret. Releasing a zeroed struct is legal. */
 struct signed_request {
     struct buf body;
-    struct buf headers; /* "Name: value" lines, each ended by a line feed */
-    struct buf query;   /* URL-encoded and without "?", to be appended to the URL's own */
+    struct buf headers;          /* "Name: value" lines, each ended by a line feed */
+    struct buf query;            /* URL-encoded and without "?", to be appended to the URL's own */
+    struct scheme_policy policy; /* the one given to resign, whose secrets it borrows */
 };
 
 /* signed_request_release must follow in any case. ST_NOMEM,

@@ -16,8 +16,7 @@ static const struct review_kind kinds[] = {
      "the cause and retry the event, or skip it if it is not wanted. Forwards are sent all the same, so do not apply an event again that the application has received.",
      CHOICES_EVENT},
     {REVIEW_UNDELIVERED, "Not delivered",
-     "The receiver did not accept the message or forward, and no attempts are left. Fix the "
-     "receiver and retry it, or skip it if it is no longer wanted.",
+     "The message or forward was not delivered, and no attempts are left. Correct the cause that its error names and retry it, or skip it if it is no longer wanted.",
      CHOICES_MESSAGE},
     {REVIEW_MAY_BE_THERE, "May have had its effect",
      "The receiver may have applied the message or forward without confirming it. Look for its "

@@ -8,6 +8,7 @@
 #include "provider/original.h"
 #include "provider/redelivery.h"
 #include "provider/test_mark.h"
+#include "provider/test_mode.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -221,6 +222,8 @@ enum status request_annotate(struct request *r)
         jsonbuild_bool(request_open_context(r), "builtin_handlers", false);
     if (r->event.unreadable != NULL) /* a variant has no error in which to note this */
         jsonbuild_bool(request_open_context(r), "unreadable", true);
+    if (r->event.livemode == 0 && r->signature.secret > 0) /* also for a later backfill */
+        test_mode_record(&r->endpoint->policy, r->signature.secret, request_open_context(r));
     if (r->endpoint->forwards.count > 0) {
         add_original(r, request_open_context(r));
         add_filters(r->endpoint, request_open_context(r));

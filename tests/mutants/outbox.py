@@ -182,6 +182,10 @@ MUTANTS = {
          ["forward/test_library_reports.py::Reports::test_notices_end_with_a_current_signed_library"]),
     ),
     11: (
+        ("a test event gets the live signature", [("src/outbox/forward/request.c", "sink != NULL && !choose_secrets(", "false && !choose_secrets(")],
+         ["forward/test_test_mode.py::TestMode::test_replay_after_going_live"]),
+        ("all secrets sign a test event", [("src/provider/resign/test_mode.c", "if (own >= 0)", "if (false)")],
+         ["forward/test_test_mode.py::TestMode::test_an_endpoint_with_both_secrets"]),
         ("a wrong success_text repeats a route without bound", [("src/outbox/forward/verdict.c", " && !a->facts.text_may_be_wrong", "")],
          ["forward/test_wrong_text.py::NeverMatched::test_schedule"]),
         ("the first retry after another text waits for an hour", [("src/outbox/attempt.c", " && !is_first_wrong_text", " && (is_first_wrong_text || true)")],

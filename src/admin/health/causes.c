@@ -6,6 +6,7 @@
 #include "admin/view.h"
 #include "common/audience.h"
 #include "inbox/receipt.h"
+#include "outbox/forward_request.h"
 #include "provider/unreadable.h"
 #include "refused_forwards.h"
 
@@ -195,6 +196,14 @@ static void advise_refused(const struct conf_sink *sink, const struct db_rows *r
     buf_release(&differences);
 }
 
+/* Tells whether hookonce itself has refused to sign the group's forwards. */
+static bool is_test_mode(const struct db_rows *rows, int row)
+{
+    const char *error = db_value(rows, row, RULE_DETAIL);
+
+    return error != NULL && strncmp(error, CODE_TEST_MODE, strlen(CODE_TEST_MODE)) == 0;
+}
+
 /* An endpoint's only forward is handled through its events. Of several, one is named. */
 static void advise_forwards(const struct health *h, struct finding *f, const struct db_rows *rows,
                             int row, char out[FINDING_DETAIL_MAX])
@@ -209,7 +218,12 @@ static void advise_forwards(const struct health *h, struct finding *f, const str
     else
         snprintf(application, sizeof(application), "the application behind the forward %s",
                  f->sink);
-    if (db_true(rows, row, GROUP_UNCONFIRMED))
+    if (is_test_mode(rows, row))
+        snprintf(
+            out, FINDING_DETAIL_MAX, "%s",
+            "hookonce has not sent these events of Stripe's test mode, because the endpoint's secret may be a live one. If the site is live, skip them. Otherwise " TEST_MODE_SETTING
+            ", then retry");
+    else if (db_true(rows, row, GROUP_UNCONFIRMED))
         advise_unconfirmed(f, lack_of(sink, rows, row), application, out);
     else if (is_removed(h, f->sink))
         snprintf(out, FINDING_DETAIL_MAX,
@@ -241,7 +255,8 @@ static void classify_messages(struct health *h, struct finding *f, const struct 
             "the receiver has never responded with the expected text. If its response means "
             "success, correct success_text, and skip the messages that it has. Otherwise fix it, then retry";
     }
-    if (dead && db_true(rows, row, GROUP_UNCONFIRMED)) /* a retry may repeat their effect */
+    /* A retry may repeat the effect of these, or must not send them. */
+    if (dead && (db_true(rows, row, GROUP_UNCONFIRMED) || is_test_mode(rows, row)))
         f->alternative =
             f->remedy == REMEDY_RETRY_FORWARDS ? REMEDY_SKIP_FORWARDS : REMEDY_OUTBOX_SKIP;
     f->severity = dead ? severity_of_reviews(h) : severity_of_age(h, h->now - f->since);

@@ -110,16 +110,22 @@ static enum status read_event(const struct stored *stored, const struct conf_sin
         return cmd_fail(status,
                         "event %s was not found, or was purged or erased: see hookonce list",
                         stored->id);
+    if (status == ST_CONF)
+        return cmd_fail(ST_REFUSED,
+                        "%s is a " CODE_TEST_MODE ": send another, or " TEST_MODE_SETTING,
+                        stored->id);
     return status == ST_OK ? ST_OK : cmd_db_fail(stored->db, status);
 }
 
-/* Fails if the event is missing, and warns if a route may reject it. */
-static enum status check_event(const struct stored *stored)
+/* Fails if the event is missing, and warns if a route may reject it. Fills *signer with the
+ * endpoint's policy, limited to the secrets that may sign the event. */
+static enum status check_event(const struct stored *stored, struct scheme_policy *signer)
 {
     const struct conf_endpoint *e = stored->target.forwarded;
     struct signed_request event = {0};
     enum status status = read_event(stored, &stored->target, &event);
 
+    *signer = event.policy;
     signed_request_release(&event);
     if (status == ST_OK && !resign_is_accepted(&e->policy) &&
         stored->target.policy.secrets.count == 0)
@@ -131,6 +137,7 @@ static enum status check_event(const struct stored *stored)
 enum status stored_open(struct command *c, const struct stored_options *options, struct stored *out)
 {
     struct conf_sink *target = &out->target;
+    struct scheme_policy signer;
     enum status status = cmd_conf(c->config, CONF_ALL_SECRETS, &c->conf);
 
     *out = (struct stored){.id = options->event_id};
@@ -144,12 +151,12 @@ enum status stored_open(struct command *c, const struct stored_options *options,
     if (status == ST_OK && options->sink == NULL && target->forwarded != NULL)
         adopt_signed_url(target);
     if (status == ST_OK)
-        status = check_event(out);
+        status = check_event(out, &signer);
     if (status != ST_OK)
         return status;
     out->key_secrets = forward_key_secrets(
         options->sink != NULL ? target : route_url_nearest_sink(target->forwarded, options->url),
-        &target->forwarded->policy);
+        &signer);
     if (options->sink == NULL)
         target->success_text = route_url_success_text(target->forwarded, options->url);
     out->live = (struct live_route){target->policy.url, out->id, .endpoint = target->forwarded};
@@ -294,6 +301,7 @@ enum status stored_request(const struct stored *stored, struct trial_key *trial,
     if (!forged)
         return build(stored, &target, trial, false, out);
     target.forwarded = &endpoint;
+    endpoint.livemode = 0; /* a wrong signature makes no event pass for a live one */
     status = forgery_secrets(&stored->target.forwarded->policy.secrets, &endpoint.policy.secrets);
     of_sink = forgery_secrets(&stored->target.policy.secrets, &target.policy.secrets);
     status = status == ST_OK && of_sink == ST_OK ? build(stored, &target, trial, true, out)

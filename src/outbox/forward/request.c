@@ -5,15 +5,31 @@
 #include "outbox/forward/forward.sql.h"
 #include "outbox/forward_request.h"
 #include "outbox/review_reasons.h"
+#include "provider/test_mode.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+/* Leaves a policy, a copy of the endpoint's, the secrets that may sign the receipt in a row.
+ * Returns false if none may, because the route could take an event of Stripe's test mode for a live
+ * one. A new sample is exempt, so that it can be retried after a wrong secret was corrected. */
+static bool choose_secrets(const struct conf_endpoint *endpoint, const struct db_rows *rows,
+                           int row, struct scheme_policy *policy)
+{
+    const char *test_context = db_value(rows, row, FORWARD_TEST_CONTEXT);
+
+    if (test_context == NULL || endpoint->livemode == 0)
+        return true;
+    if (endpoint->livemode == 1)
+        return false;
+    return db_true(rows, row, FORWARD_NEW_SAMPLE) || test_mode_keep_secret(policy, test_context);
+}
+
 /* Repeats an event's request for a sink, which may be NULL. */
 static enum status repeat_for(const struct conf_endpoint *endpoint,
-                              const struct stored_event *event, const struct conf_sink *sink,
-                              int attempt, struct signed_request *out)
+                              const struct scheme_policy *policy, const struct stored_event *event,
+                              const struct conf_sink *sink, int attempt, struct signed_request *out)
 {
     struct resign_target target = {.listed = endpoint->context, .attempt = attempt};
     const char *tenant = tenant_of(endpoint->name);
@@ -32,7 +48,7 @@ static enum status repeat_for(const struct conf_endpoint *endpoint,
         route_url(sink, target.url, &route);
     target.signed_url = route.data;
     if (!buf_failed(&url) && !buf_failed(&route))
-        status = resign(&endpoint->policy, event, &target, out);
+        status = resign(policy, event, &target, out);
     buf_wipe(&url);
     buf_wipe(&route);
     return status;
@@ -49,18 +65,22 @@ static enum status request_from_row(const struct db_rows *rows, int row,
                                  .request = db_value(rows, row, FORWARD_REQUEST),
                                  .payload = db_value(rows, row, FORWARD_PAYLOAD)};
     const char *hex = db_value(rows, row, FORWARD_RAW_HEX);
+    struct scheme_policy policy = endpoint->policy;
     size_t len = hex == NULL ? 0 : strlen(hex);
     enum status status = ST_NOMEM;
     unsigned char *raw;
 
     memset(out, 0, sizeof(*out));
+    if (hex == NULL && event.payload == NULL)
+        return ST_REFUSED;
+    if (sink != NULL && !choose_secrets(endpoint, rows, row, &policy))
+        return ST_CONF;
     if (hex == NULL)
-        return event.payload == NULL ? ST_REFUSED
-                                     : repeat_for(endpoint, &event, sink, attempt, out);
+        return repeat_for(endpoint, &policy, &event, sink, attempt, out);
     raw = calloc(len / 2 + 1, 1);
     event.raw = (const char *)raw;
     if (raw != NULL && (len == 0 || decode(ENCODE_HEX, hex, len, raw, len / 2, &event.raw_len)))
-        status = repeat_for(endpoint, &event, sink, attempt, out);
+        status = repeat_for(endpoint, &policy, &event, sink, attempt, out);
     free(raw);
     return status;
 }
@@ -108,13 +128,20 @@ enum status forward_identify(struct db *db, const struct conf_endpoint *endpoint
     return status;
 }
 
-static enum status sign_key(struct attempt *a, const struct conf_endpoint *endpoint)
+static enum status sign_key(struct attempt *a)
 {
-    const struct secrets secrets = forward_key_secrets(a->sink, &endpoint->policy);
+    const struct secrets secrets = forward_key_secrets(a->sink, &a->request.policy);
     const struct digest_part body = {a->request.body.data, a->request.body.len};
 
     buf_init(&a->key_lines, INT32_MAX);
     return forward_key_sign(a->key, &secrets, false, body, &a->key_lines);
+}
+
+/* Ends an attempt with an error that no automatic retry can help. */
+static void dead_letter(struct attempt *a, const char *what, const char *cause)
+{
+    attempt_fail(a, what, cause);
+    a->result.dead_reason = REVIEW_UNDELIVERED;
 }
 
 static void build(struct attempt *a, const struct conf_endpoint *endpoint,
@@ -123,13 +150,16 @@ static void build(struct attempt *a, const struct conf_endpoint *endpoint,
     enum status status = request_from_row(rows, row, endpoint, a->sink, a->number, &a->request);
 
     if (status == ST_REFUSED) {
-        attempt_fail(a, "the event cannot be forwarded", "it was purged or erased");
-        a->result.dead_reason = REVIEW_UNDELIVERED;
+        dead_letter(a, "the event cannot be forwarded", "it was purged or erased");
+        return;
+    }
+    if (status == ST_CONF) {
+        dead_letter(a, CODE_TEST_MODE, "skip it, or " TEST_MODE_SETTING);
         return;
     }
     snprintf(a->key, sizeof(a->key), "%s", db_value(rows, row, FORWARD_KEY));
     if (status == ST_OK)
-        status = sign_key(a, endpoint);
+        status = sign_key(a);
     if (status == ST_OK)
         a->event_id = strdup(db_value(rows, row, FORWARD_EVENT_ID));
     if (a->event_id == NULL) {

@@ -4,13 +4,15 @@
 
 #include "outbox/attempt.h"
 
-/* The columns of forward_messages (forward.sql). forward_receipt has the first five. */
+/* The columns of forward_messages (forward.sql). forward_receipt has the first seven. */
 enum {
     FORWARD_EVENT_ID,
     FORWARD_EVENT_TYPE,
     FORWARD_REQUEST,
     FORWARD_RAW_HEX,
     FORWARD_PAYLOAD,
+    FORWARD_TEST_CONTEXT,
+    FORWARD_NEW_SAMPLE,
     FORWARD_ENDPOINT,
     FORWARD_KEY,
     FORWARD_MARKED,

@@ -272,8 +272,7 @@ int renewal_secret_tag(const struct secrets *secrets, int n)
     return tag;
 }
 
-/* Returns the position of the secret with a tag, from 0; -1: it is no longer configured. */
-static int find_tagged(const struct secrets *secrets, int tag)
+int renewal_find_secret(const struct secrets *secrets, int tag)
 {
     int similar = -1;
 
@@ -315,7 +314,7 @@ void renewal_choose_secret(struct scheme_policy *policy, struct json_object *ori
 
     if (policy->secrets.count < 2)
         return;
-    own = find_tagged(&policy->secrets, recorded_tag(original, element));
+    own = renewal_find_secret(&policy->secrets, recorded_tag(original, element));
     stays = own >= 0 && field_get(original, "own_secret") != NULL;
     renewal_keep_secret(policy, own < 0 ? 0 : own, stays ? 1 : attempt);
 }

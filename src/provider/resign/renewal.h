@@ -36,6 +36,8 @@ void renewal_format_now(const char *sample, char stamp[RENEWAL_STAMP_MAX]);
  * it later. It differs from the other secrets', and holds about 8 bits of the secret, so that it
  * cannot confirm a guess. */
 int renewal_secret_tag(const struct secrets *secrets, int n) MUST_CHECK;
+/* Returns the position of the secret with a tag, from 0; -1: it is no longer configured. */
+int renewal_find_secret(const struct secrets *secrets, int tag) MUST_CHECK;
 
 /* Reduces a policy from renewal_policy to the secret for an attempt, counted from 1. own: the
  * position of the secret that signed the original, from 0. The route may have changed to another

@@ -537,6 +537,7 @@ enum status resign(const struct scheme_policy *policy, const struct stored_event
     struct jsondoc *context = NULL;
     enum status status;
 
+    out->policy = *policy;
     buf_init(&out->body, INT_MAX);
     buf_init_secret(&out->headers, HEAD_MAX);
     buf_init_secret(&out->query, HEAD_MAX);
