@@ -25,9 +25,10 @@ enum status reviews_list_brief(struct db *db, const struct review_filter *filter
 /* Likewise lists the open reviews of an event, of its pending variants and of its messages. */
 enum status reviews_of_event(struct db *db, const char *event_id, struct db_rows **rows) MUST_CHECK;
 
-enum { REVIEW_SUBJECT_KIND, REVIEW_SUBJECT_KEY };
-/* Returns what an open review is about, or no row: "outbox" and a message's id, "sink" and its
- * name, or else the provider and "ENDPOINT ID" of an event. The caller frees the rows. */
+enum { REVIEW_SUBJECT_KIND, REVIEW_SUBJECT_KEY, REVIEW_SUBJECT_SINK };
+/* Returns what an open review is about, or no row: "outbox", a message's id and its sink (null if
+ * the review has none); "sink" and its name; or else the provider and "ENDPOINT ID" of an event.
+ * The caller frees the rows. */
 enum status reviews_subject(struct db *db, int64_t id, struct db_rows **rows) MUST_CHECK;
 
 enum { REVIEW_GROUP_ENDPOINT, REVIEW_GROUP_REASON, REVIEW_GROUP_COUNT };

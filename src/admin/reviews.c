@@ -112,7 +112,8 @@ enum status reviews_of_event(struct db *db, const char *event_id, struct db_rows
 
 static const char subject_sql[] =
     "SELECT provider, CASE provider WHEN 'outbox' THEN event_id WHEN 'sink' THEN endpoint\n"
-    "                               ELSE endpoint || ' ' || event_id END\n"
+    "                               ELSE endpoint || ' ' || event_id END,\n"
+    "       CASE provider WHEN 'outbox' THEN nullif(endpoint, '') END\n"
     "  FROM webhook_reviews WHERE id = $1 AND resolved_at IS NULL";
 
 enum status reviews_subject(struct db *db, int64_t id, struct db_rows **rows)

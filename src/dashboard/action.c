@@ -238,13 +238,15 @@ enum status action_messages(struct page *p, const struct action *action, const c
     enum status status;
 
     action_actor(p, action, ids, &actor);
-    if (ids == NULL) {
-        filter.type = action_option(p, "type", "type", &actor);
-        filter.states =
-            states_canonical(MESSAGE_STATES, action_option(p, "state", "state", &actor), p->states);
-        filter.cause = action_option(p, "cause", "cause", &actor);
-        filter.sink = action_option(p, "sink", page_terms(p)->sink, &actor);
-    }
+    /* A list's filter also applies to its checked rows, because it may show them for only one sink.
+     */
+    filter.type = action_option(p, "type", "type", &actor);
+    filter.states =
+        states_canonical(MESSAGE_STATES, action_option(p, "state", "state", &actor), p->states);
+    filter.cause = action_option(p, "cause", "cause", &actor);
+    filter.sink = action->sink != NULL ? action->sink : fields_get(&p->form, "sink");
+    if (filter.sink != NULL)
+        actor_append(&actor, page_terms(p)->sink, filter.sink);
     if (what == MESSAGES_SKIP && ids == NULL && filter.cause == NULL) {
         page_begin(p, NULL, "Nothing was changed: skipping needs a filter", 0);
         return ST_OK;

@@ -25,6 +25,7 @@ struct action {
     enum action_batch batch;
     bool needs_note;
     bool without_database; /* works during an outage */
+    const char *sink;      /* the only one that action_messages changes; NULL: the form's, if any */
 };
 
 /* Describes the user and the action. arguments: one a line; may be NULL. */

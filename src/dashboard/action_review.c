@@ -57,16 +57,16 @@ static enum status change_subject(struct page *p, const struct action *action,
 {
     const char *kind = db_value(subject, 0, REVIEW_SUBJECT_KIND);
     const char *key = db_value(subject, 0, REVIEW_SUBJECT_KEY);
+    const bool skips = action->variant == EVENTS_SKIP;
+    const struct action on_message = {.command = skips ? "outbox skip" : "outbox retry",
+                                      .variant = skips ? MESSAGES_SKIP : MESSAGES_RETRY,
+                                      .sink = db_value(subject, 0, REVIEW_SUBJECT_SINK)};
 
     if (strcmp(kind, "sink") == 0)
         return action_sink(p, &(struct action){.command = "outbox resume"}, key);
     if (strcmp(kind, "outbox") != 0)
         return action_events(p, action, key);
-    if (action->variant == EVENTS_SKIP)
-        return action_messages(
-            p, &(struct action){.command = "outbox skip", .variant = MESSAGES_SKIP}, key);
-    return action_messages(
-        p, &(struct action){.command = "outbox retry", .variant = MESSAGES_RETRY}, key);
+    return action_messages(p, &on_message, key);
 }
 
 /* A review outlives its event, which may have been purged or handled otherwise. Skipping closes
