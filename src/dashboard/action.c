@@ -7,6 +7,7 @@
 #include "child.h"
 #include "common/text.h"
 #include "html.h"
+#include "submission.h"
 #include "ui.h"
 
 #include <inttypes.h>
@@ -122,7 +123,7 @@ bool action_confirmed(struct page *p, const struct description *d, const char *n
     if (asks && p->unconfirmed++ == 0)
         begin_confirmation(p, d, fields);
     page_hidden(p, "selection", asks ? seen : NULL);
-    return count > 0 && !asks;
+    return count > 0 && !asks && submission_may_act(p);
 }
 
 void action_report(struct page *p, bool good, const char *format, ...)
@@ -269,6 +270,8 @@ enum status action_sink(struct page *p, const struct action *action, const char 
     int64_t changed = 0;
     enum status status;
 
+    if (!submission_may_act(p))
+        return ST_OK;
     action_actor(p, action, name, &actor);
     status = (pauses ? sinks_pause : sinks_resume)(p->db, name, &actor, &changed);
     if (status == ST_OK)
@@ -289,6 +292,8 @@ enum status action_pause(struct page *p, const struct action *action, const char
         action_report(p, false, "This endpoint is not configured. Nothing was changed.");
         return ST_OK;
     }
+    if (!submission_may_act(p))
+        return ST_OK;
     action_actor(p, action, endpoint, &actor);
     status = pause_endpoint(p->db, endpoint, &actor, CHILD_SECONDS * 1000, &result);
     if (status == ST_OK)

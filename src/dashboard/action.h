@@ -41,7 +41,8 @@ void action_check_logged(struct page *p, const struct actor *actor);
 /* Shows an action's notes, and returns whether it may go ahead. An action by filter, whose page
  * this begins, needs a confirmation; one on named rows only after a warning. Until then, this
  * counts the action in p->unconfirmed, and adds to a form that repeats the fields. do.c ends that
- * form. */
+ * form. An action that goes ahead has used up the form's ticket; one that changes data without this
+ * function must call submission_may_act itself. */
 bool action_confirmed(struct page *p, const struct description *d, const char *noun,
                       const struct fields *fields) MUST_CHECK;
 

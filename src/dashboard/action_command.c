@@ -5,6 +5,7 @@
 #include "html.h"
 #include "origin.h"
 #include "reconcile/reconcile.h"
+#include "submission.h"
 #include "ui.h"
 
 #include <stdlib.h>
@@ -116,7 +117,7 @@ static bool fetch_confirmed(struct page *p, const char *name)
 enum status action_reconcile(struct page *p, const struct action *action UNUSED,
                              const char *endpoint)
 {
-    if (!fetch_confirmed(p, endpoint))
+    if (!fetch_confirmed(p, endpoint) || !submission_may_act(p))
         return ST_OK;
     return run_command(p, &cmd_reconcile, (const char *[]){"--since", "--until", "--type", NULL},
                        endpoint);

@@ -2,6 +2,7 @@
 #include "action.h"
 
 #include "admin/reviews.h"
+#include "submission.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +24,8 @@ enum status action_review(struct page *p, const struct action *action, const cha
     struct actor actor;
     enum status status;
 
+    if (!submission_may_act(p))
+        return ST_OK;
     action_actor(p, action, id, &actor);
     status = reviews_resolve(p->db, review_id(id), &actor, &result);
     if (status == ST_OK)

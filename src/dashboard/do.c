@@ -6,6 +6,7 @@
 #include "html.h"
 #include "rule.h"
 #include "snooze.h"
+#include "submission.h"
 
 #include <string.h>
 
@@ -184,19 +185,10 @@ static void run_for_rows(struct page *p, const struct action *action)
         buf_text(&p->location, "&done=1");
 }
 
-enum status do_page(struct page *p)
+static enum status run_action(struct page *p, const struct action *action)
 {
-    const struct action *action = find_action(fields_get(&p->form, "deed"));
     enum status status = ST_OK;
 
-    if (action == NULL) {
-        page_error(p, 400, "Unknown action", "Nothing was changed. Reload the page and try again.");
-        return ST_OK;
-    }
-    if (p->db == NULL && !action->without_database)
-        return ST_DB_DOWN;
-    if (p->db != NULL)
-        db_until(p->db, clock_ms() + (int64_t)ACTION_SECONDS * 1000);
     if (action->needs_note && fields_get(&p->form, "note") == NULL)
         page_begin(p, NULL, "Nothing was changed: this action needs a note", 0);
     else if (action->field != NULL)
@@ -209,6 +201,29 @@ enum status do_page(struct page *p)
         page_primary(p, action->name, "Confirm");
         buf_text(&p->html, "</form>\n");
     }
+    return status;
+}
+
+enum status do_page(struct page *p)
+{
+    const struct action *action = find_action(fields_get(&p->form, "deed"));
+    enum status status;
+
+    if (action == NULL) {
+        page_error(p, 400, "Unknown action", "Nothing was changed. Reload the page and try again.");
+        return ST_OK;
+    }
+    if (p->db == NULL && !action->without_database)
+        return ST_DB_DOWN;
+    if (p->db != NULL)
+        db_until(p->db, clock_ms() + (int64_t)ACTION_SECONDS * 1000);
+    status = submission_begin(p);
+    if (status == ST_OK)
+        status = run_action(p, action);
+    if (status == ST_OK)
+        status = submission_end(p);
+    if (status != ST_OK)
+        buf_release(&p->location); /* the error page must be seen */
     add_back(p);
     return status;
 }

@@ -1,6 +1,7 @@
 #include "page.h"
 
 #include "admin/spool_health.h"
+#include "common/random.h"
 #include "html.h"
 #include "ui.h"
 
@@ -154,6 +155,8 @@ void page_form(struct page *p, const char *class)
     buf_format(&p->html, "<form method=\"post\" action=\"./do\"%s%s%s>",
                class[0] != '\0' ? " class=\"" : "", class, class[0] != '\0' ? "\"" : "");
     page_hidden(p, "token", p->token);
+    buf_format(&p->html, "<input type=\"hidden\" name=\"nonce\" value=\"%llx\">", /* submission.h */
+               (unsigned long long)random_bits());
     /* A confirmation leads back to the page of the first form. */
     page_hidden(p, "page", p->form.count > 0 ? fields_get(&p->form, "page") : p->name);
     page_hidden(p, "asked", p->form.count > 0 ? fields_get(&p->form, "asked") : p->raw_query);

@@ -17,6 +17,14 @@
 #define SKIP_CONSEQUENCE                                                                           \
     "A skipped event is never processed, and its unsent forwards are discarded."
 
+/* What submission.c knows about a posted form. */
+struct submission {
+    char ticket[65];     /* in hexadecimal; "": the form has none */
+    bool tried;          /* to use up the ticket */
+    bool is_first;       /* this request has used it up */
+    enum status failure; /* of that try */
+};
+
 struct page {
     struct buf html;
     struct db *db;    /* NULL: wrong says why */
@@ -38,7 +46,8 @@ struct page {
     const char *name;      /* the last segment of the URL's path */
     const char *raw_query; /* the URL's query, not decoded */
     struct fields query;
-    struct fields form;      /* of a POST */
+    struct fields form; /* of a POST */
+    struct submission submission;
     char states[STATES_MAX]; /* the requested states, with aliases resolved */
 
     const struct http_request *request;

@@ -1,6 +1,16 @@
 """Mutants of src/dashboard/, by guarantee. tests/tools/mutants.py describes the format."""
 
 MUTANTS = {
+    1: (
+        ("Skip on a review discards the message for all sinks", [("src/dashboard/action.c", "action->sink != NULL ? action->sink : ", "")],
+         ["dashboard/test_acts_once.py::OwnSink::test_skip_on_a_review"]),
+    ),
+    2: (
+        ("a confirmation acts again", [("src/dashboard/action.c", "!asks && submission_may_act(p)", "!asks")],
+         ["dashboard/test_acts_once.py::Once::test_a_confirmation_acts_once"]),
+        ("simultaneous posts all get the ticket", [("src/admin/tickets.c", "SELECT count(*) FROM used", "SELECT 1 - count(*) FROM hookonce_signatures")],
+         ["dashboard/test_acts_once.py::Once::test_eight_simultaneous_posts"]),
+    ),
     9: (
         ("any login exports payloads", [("src/dashboard/export.c", "&p->query, false", "&p->query, true")],
          ["dashboard/test_downloads.py::Downloads::test_filter_and_search"]),

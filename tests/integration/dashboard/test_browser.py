@@ -230,6 +230,45 @@ class Dashboard(hook.Case):
             self.visit("", "Audit log")
             self.assertRegex(self.browser.ask("document.querySelector('tbody tr').innerText"), "(?s)anna.*retry %s .*--processed.*by phone" % event)
 
+    def double_click(self, label, gap):
+        """Clicks a button twice with the mouse. The second click comes while the browser waits for the first one's response."""
+        x, y = self.browser.ask("(e => (e.scrollIntoView(), (r => [r.x + r.width / 2, r.y + r.height / 2])(e.getBoundingClientRect())))"
+                                "([...document.querySelectorAll('button')].find(e => e.textContent == %s))" % json.dumps(label))
+        self.browser.events = []
+        for count in 1, 2:
+            for kind in "mousePressed", "mouseReleased":
+                self.browser.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=count)
+            if count == 1:
+                gap()
+        self.browser.loaded()
+
+    def test_double_clicks(self):
+        """The first response is late, as over a slow network. So each second click is sent too, and every other one only after the
+        replay was delivered, when the event looks as it did at the question."""
+        app = Route()
+        self.addCleanup(app.close)
+        self.serve(self.db, ENDPOINT.format("orders", "stripe") + "forward = %s\n" % app.url)
+        self.env = hook.environment(HOOKONCE_CONF=self.web.path("/etc/hookonce.conf"))
+        self.assertAnswer(self.cgi(hook.event("evt_1", "order.paid", {}), path="/webhooks/orders"), 200, "accepted")
+        self.cli("dispatch", "--drain")
+
+        def hold_first_response():
+            while not any(e.get("method") == "Fetch.requestPaused" for e in self.browser.events):
+                self.browser.events.append(self.browser.read())
+            if n % 2:
+                self.cli("dispatch", "--drain")
+            self.browser.call("Fetch.enable", patterns=[{"urlPattern": "*/nothing", "requestStage": "Response"}])
+
+        for n in range(30):
+            self.visit("event?id=evt_1", "Replay…", NOTE, "Replay event")
+            self.browser.call("Fetch.enable", patterns=[{"urlPattern": "*/do", "requestStage": "Response"}])
+            self.double_click("Confirm", hold_first_response)
+            self.assertEqual(self.browser.ask("document.querySelector('h1').innerText"), "Already submitted")
+            self.cli("dispatch", "--drain")
+            self.assertEqual(len(app.requests), n + 2)
+        self.assertEqual(self.faults("repeated"), [])
+        self.assertEqual(self.db.count("hookonce_actions", "who = 'anna'"), 30)
+
     def test_first_visit(self):
         empty = hook.Database(migrate=False)
         self.addCleanup(empty.close)

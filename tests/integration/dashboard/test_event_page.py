@@ -88,7 +88,7 @@ class EventPage(Case):
         self.dead_events("a")
         retry = self.buttons("event?id=a")["Retry now"]
         self.assertEqual(self.post(**retry).headers["location"], "./event?id=a&done=1")
-        self.assertIn("nothing to retry: no matching events", self.do(200, **retry).notices)
+        self.assertIn("nothing to retry: no matching events", self.do(200, **{**retry, "nonce": "of another tab"}).notices)
         self.dead_events("b")
         answer = self.post(**{**retry, "id": "shop b", "asked": "id=b%0d%0aX-Added: 1&other=1"})
         self.assertEqual(answer.headers["location"], "./event?id=b%0D%0AX-Added%3A%201&done=1")

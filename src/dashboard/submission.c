@@ -1,0 +1,80 @@
+#include "submission.h"
+
+#include "admin/tickets.h"
+#include "common/digest.h"
+#include "common/encode.h"
+#include "ui.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum status submission_begin(struct page *p)
+{
+    unsigned char digest[DIGEST_MAX];
+    struct buf posted, hex;
+    enum status status;
+
+    if (p->db == NULL || fields_get(&p->form, "nonce") == NULL)
+        return ST_OK;
+    buf_init(&posted, PAGE_MAX);
+    buf_init(&hex, sizeof(p->submission.ticket));
+    for (int i = 0; i < p->form.count; i++) {
+        buf_add(&posted, p->form.of[i].name, strlen(p->form.of[i].name) + 1);
+        buf_add(&posted, p->form.of[i].value, strlen(p->form.of[i].value) + 1);
+    }
+    status = buf_status(&posted, ST_NOMEM);
+    if (status == ST_OK)
+        status = digest_plain(DIGEST_SHA256, posted.data, posted.len, digest);
+    if (status == ST_OK) {
+        encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), &hex);
+        status = buf_status(&hex, ST_NOMEM);
+    }
+    if (status == ST_OK)
+        snprintf(p->submission.ticket, sizeof(p->submission.ticket), "%s", hex.data);
+    buf_release(&posted);
+    buf_release(&hex);
+    return status;
+}
+
+bool submission_may_act(struct page *p)
+{
+    struct submission *s = &p->submission;
+
+    if (s->ticket[0] == '\0')
+        return true;
+    if (!s->tried)
+        s->failure = ticket_use(p->db, s->ticket, &s->is_first);
+    s->tried = true;
+    return s->is_first;
+}
+
+/* After a double click, the browser shows only this page. The first request may still be running,
+ * or may have failed, so the page claims neither success nor that nothing was changed. */
+static void show_repeated(struct page *p)
+{
+    buf_release(&p->html);
+    buf_release(&p->location);
+    p->code = 409;
+    page_begin(p, NULL, "Already submitted", 0);
+    ui_notice(&p->html, TONE_INFO,
+              "This form arrived more than once, as after a double click or a reload. The first "
+              "submission started the action, and it was not started again.");
+    buf_text(&p->html, "<p>The <a href=\"./log\">audit log</a> shows the changes once they are "
+                       "made. Look there before you repeat the action.</p>\n");
+}
+
+enum status submission_end(struct page *p)
+{
+    const struct submission *s = &p->submission;
+    bool is_repeated = s->tried && !s->is_first;
+
+    if (s->failure != ST_OK)
+        return s->failure;
+    /* The first submission may have changed the rows, so that this one has found nothing to do or
+     * would ask again. If the look-up fails, the page is still true: this request has not acted. */
+    if (!s->tried && s->ticket[0] != '\0' && ticket_find(p->db, s->ticket, &is_repeated) != ST_OK)
+        return ST_OK;
+    if (is_repeated)
+        show_repeated(p);
+    return ST_OK;
+}
