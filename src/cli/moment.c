@@ -8,6 +8,10 @@
 #include <strings.h>
 #include <time.h>
 
+#define DIGITS "0123456789"
+
+enum { DAY_SECONDS = 86400 };
+
 /* Reads "2h", "-2h" and "2 hours ago". */
 static bool read_age(const char *text, int64_t now, int64_t *seconds)
 {
@@ -46,29 +50,33 @@ static bool is_day(int year, int month, int day)
     return tm.tm_mon == month - 1 && tm.tm_mday == day;
 }
 
-/* Reads a day into tm, which holds today's date on entry. Returns the rest of the text; all of it
- * if it does not begin with a day. */
-static const char *read_day(const char *text, struct tm *tm, bool *named)
-{
-    const char *rest;
-    int year, month, day, len = 0;
+/* The day of a moment, as it was typed. */
+struct day {
+    enum { DAY_NONE, DAY_RELATIVE, DAY_DATE } kind;
+    int before; /* of a relative day: 1 for yesterday */
+};
 
-    *named = true;
-    if ((rest = after_word(text, "today")) != NULL)
-        return rest;
-    if ((rest = after_word(text, "yesterday")) != NULL) {
-        tm->tm_mday--;
-        return rest;
+/* Reads a day; a date goes into tm. The year comes first and has four digits, because 01/02/03 can
+ * be read in several ways. Returns the rest of the text; all of it if it does not begin with a day.
+ */
+static const char *read_day(const char *text, struct tm *tm, struct day *day)
+{
+    static const char *const relative[] = {"today", "yesterday"};
+    int year, month, mday, len = 0;
+
+    for (int before = 0; before < (int)ARRAY_LEN(relative); before++) {
+        *day = (struct day){DAY_RELATIVE, before};
+        if (after_word(text, relative[before]) != NULL)
+            return after_word(text, relative[before]);
     }
-    if (sscanf(text, "%4d%*1[-/]%2d%*1[-/]%2d%n", &year, &month, &day, &len) == 3 && len >= 8 &&
-        is_day(year, month, day)) {
-        tm->tm_year = year - 1900;
-        tm->tm_mon = month - 1;
-        tm->tm_mday = day;
-        return text + len;
-    }
-    *named = false;
-    return text;
+    *day = (struct day){DAY_NONE, 0};
+    if (strspn(text, DIGITS) != 4 ||
+        sscanf(text, "%4d%*1[-/]%2d%*1[-/]%2d%n", &year, &month, &mday, &len) != 3 ||
+        !is_day(year, month, mday))
+        return text;
+    *tm = (struct tm){.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = mday};
+    day->kind = DAY_DATE;
+    return text + len;
 }
 
 /* Reads 17:05, 17:05:30 or 17:05:30.123. Returns the rest of the text; all of it if it does not
@@ -85,70 +93,122 @@ static const char *read_clock(const char *text, struct tm *tm)
     if (sscanf(text + len, ":%2d%n", &tm->tm_sec, &more) == 1 && more == 3)
         len += more;
     if (text[len] == '.' && more == 3)
-        len += 1 + (int)strspn(text + len + 1, "0123456789");
+        len += 1 + (int)strspn(text + len + 1, DIGITS);
     return text + len;
 }
 
-/* Reads Z, +01, +0100 or +01:00 into seconds from UTC, without the sign. */
-static bool read_zone(const char *text, long *east)
+struct zone {
+    bool given; /* otherwise it is the local one */
+    long east;  /* seconds from UTC */
+};
+
+/* Reads Z, +01, +0100, +01:00 or nothing. */
+static bool read_zone(const char *text, struct zone *zone)
 {
+    const int sign = text[0] == '-' ? -1 : 1;
     int hours, minutes = 0, len = 0;
 
-    *east = 0;
-    if (strcasecmp(text, "Z") == 0 || strcasecmp(text, "UTC") == 0)
+    *zone = (struct zone){.given = text[0] != '\0'};
+    if (!zone->given || strcasecmp(text, "Z") == 0 || strcasecmp(text, "UTC") == 0)
         return true;
-    if ((text[0] != '+' && text[0] != '-') || sscanf(text + 1, "%2d%n", &hours, &len) != 1)
+    if ((text[0] != '+' && text[0] != '-') || isdigit((unsigned char)text[1]) == 0 ||
+        sscanf(text + 1, "%2d%n", &hours, &len) != 1)
         return false;
     text += 1 + len;
-    if (*text != '\0' && (sscanf(text + (*text == ':'), "%2d%n", &minutes, &len) != 1 ||
-                          text[len + (*text == ':')] != '\0'))
+    if (*text != '\0') {
+        text += *text == ':';
+        if (strspn(text, DIGITS) != 2 || text[2] != '\0' || sscanf(text, "%2d", &minutes) != 1)
+            return false;
+    }
+    zone->east = sign * (hours * 3600L + minutes * 60L);
+    return hours < 16 && minutes < 60;
+}
+
+/* Sets the date in tm to today's in the zone. */
+static bool set_today(int64_t now, struct zone zone, struct tm *tm)
+{
+    const time_t time = (time_t)(now + zone.east);
+    struct tm today;
+
+    if ((zone.given ? gmtime_r(&time, &today) : localtime_r(&time, &today)) == NULL)
         return false;
-    *east = hours * 3600L + minutes * 60L;
+    tm->tm_year = today.tm_year;
+    tm->tm_mon = today.tm_mon;
+    tm->tm_mday = today.tm_mday;
     return true;
 }
 
-/* Converts a broken-down time to seconds. Returns false for an invalid zone or second. */
-static bool to_seconds(struct tm tm, const char *zone, int64_t *seconds)
-{
-    struct tm same = tm;
-    bool negative = zone[0] == '-';
-    long east = 0;
+/* When a clock showed a time. The two differ in the hour that the end of summer time repeats. */
+struct occurrences {
+    int64_t first, last;
+};
 
-    if (zone[0] != '\0' && !read_zone(zone, &east))
+/* Returns the seconds by which the local clock is ahead of UTC at a time. */
+static int64_t local_east(int64_t seconds)
+{
+    const time_t time = (time_t)seconds;
+    struct tm tm;
+
+    return localtime_r(&time, &tm) != NULL ? timegm(&tm) - seconds : 0;
+}
+
+/* Tries the local offsets of the day before and of the day after. A time that the clock has skipped
+ * counts as if it had not been put forward yet. */
+static struct occurrences find_occurrences(struct tm tm, struct zone zone)
+{
+    const int64_t shown = timegm(&tm);
+    const int64_t before = shown - (zone.given ? zone.east : local_east(shown - DAY_SECONDS));
+    const int64_t after = shown - (zone.given ? zone.east : local_east(shown + DAY_SECONDS));
+
+    if (zone.given || after + local_east(after) != shown)
+        return (struct occurrences){before, before};
+    return (struct occurrences){before + local_east(before) == shown ? before : after, after};
+}
+
+/* Returns when the clock has last shown the time in tm, which has today's date. */
+static int64_t last_occurrence(struct tm tm, struct zone zone, int64_t now)
+{
+    for (;; tm.tm_mday--) {
+        const struct occurrences at = find_occurrences(tm, zone);
+
+        if (at.first <= now)
+            return at.last <= now ? at.last : at.first;
+    }
+}
+
+static bool read_timestamp(const char *text, int64_t now, int64_t *seconds)
+{
+    struct tm tm = {0};
+    struct occurrences at;
+    struct zone zone;
+    struct day day;
+    const char *clock = read_day(text, &tm, &day), *rest;
+
+    clock += strspn(clock, " ");
+    clock += day.kind != DAY_NONE && (*clock == 'T' || *clock == 't');
+    rest = read_clock(clock, &tm);
+    if (rest == text)
+        return false; /* neither a day nor a time */
+    if (tm.tm_sec < 0 || tm.tm_sec > 60 || !read_zone(rest + strspn(rest, " "), &zone) ||
+        (day.kind != DAY_DATE && !set_today(now, zone, &tm)))
         return false;
-    *seconds = zone[0] != '\0' ? timegm(&same) - (negative ? -east : east) : mktime(&same);
-    return tm.tm_sec >= 0 && tm.tm_sec <= 60;
+    if (day.kind == DAY_NONE) {
+        *seconds = last_occurrence(tm, zone, now);
+        return true;
+    }
+    tm.tm_mday -= day.before;
+    at = find_occurrences(tm, zone);
+    *seconds = at.first > 0 ? at.first : 1;
+    return at.first == at.last || rest == clock; /* a day begins at its first midnight */
 }
 
 bool moment_read(const char *text, int64_t now, int64_t *seconds)
 {
-    time_t today = (time_t)now;
-    const char *rest, *clock;
-    struct tm tm;
-    bool day, good;
-
     text += strspn(text, " ");
     if (strcasecmp(text, "now") == 0) {
         *seconds = now;
         return true;
     }
-    if (read_age(text, now, seconds))
-        return true;
-    if (localtime_r(&today, &tm) == NULL)
-        return false;
-    tm.tm_hour = tm.tm_min = tm.tm_sec = 0;
-    tm.tm_isdst = -1;
-    rest = read_day(text, &tm, &day);
-    rest += strspn(rest, " ");
-    rest += day && (*rest == 'T' || *rest == 't');
-    clock = read_clock(rest, &tm);
-    if (clock == text)
-        return false; /* neither a day nor a time */
-    clock += strspn(clock, " ");
-    good = to_seconds(tm, clock, seconds);
-    if (good && !day && *seconds > now) {
-        tm.tm_mday--;
-        good = to_seconds(tm, clock, seconds);
-    }
-    return good;
+    tzset();
+    return read_age(text, now, seconds) || read_timestamp(text, now, seconds);
 }

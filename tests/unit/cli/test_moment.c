@@ -42,6 +42,11 @@ Test(moment, reads, .init = in_berlin)
         {"16:50", 1797548400 + 16 * 3600 + 3000},
         {"23:00", 1797548400 - 3600}, /* not today's, which is still to come */
         {"2026-11-30 24:00", 1796079600},
+        {"1970-01-01Z", 1}, /* 0 would mean that no time was given */
+        {"0027-01-01", 1},
+        {"2026-10-25 02:30+01:00", 1792891800},
+        {"2026-10-25 03:00", 1792893600}, /* just after the repeated hour */
+        {"2026-03-29 02:30", 1774747800}, /* the clock has skipped it */
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -63,14 +68,69 @@ Test(moment, first_of_a_month, .init = in_berlin)
     cr_expect_not(moment_read("yesterday 17:05:99", 1796079600 + 60, &got));
 }
 
+/* With a zone, the day is that of the zone, whatever the server's date is. */
+Test(moment, named_zone_decides_the_day)
+{
+    static const char *const servers[] = {"UTC0", "EST5", "WEST12", "EAST-14"};
+    static const int64_t midnight = 1797552000; /* 2026-12-18 00:00 UTC */
+    static const struct {
+        const char *text;
+        int hours; /* after midnight; it is 03:30 */
+    } cases[] = {{"03:00Z", 3},          {"04:00Z", -20},          {"today Z", 0},
+                 {"17:00+14", 3},        {"yesterday 23:00Z", -1}, {"15:00-12:00", 3},
+                 {"today 01:00-05", -18}};
+
+    for (size_t s = 0; s < ARRAY_LEN(servers); s++) {
+        setenv("TZ", servers[s], 1);
+        for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+            int64_t got = 0;
+
+            cr_expect(moment_read(cases[i].text, midnight + 3 * 3600 + 1800, &got));
+            cr_expect_eq(got, midnight + cases[i].hours * 3600, "%s in %s", cases[i].text,
+                         servers[s]);
+        }
+    }
+}
+
+/* A time alone is its last occurrence, also in the hour that the end of summer time repeats. */
+Test(moment, repeated_hour, .init = in_berlin)
+{
+    static const int64_t first = 1792888200, second = first + 3600; /* 2026-10-25 02:30 */
+    int64_t got;
+
+    cr_expect(moment_read("02:30", second - 60, &got) && got == first);
+    cr_expect(moment_read("02:30", second + 60, &got) && got == second);
+}
+
 /* Anything else is refused, and never taken for something near it. */
 Test(moment, refuses, .init = in_berlin)
 {
-    static const char *const texts[] = {"",           "5",          "x",         "2 fortnights",
-                                        "2026-13-01", "2026-02-30", "2026-12",   "25:00",
-                                        "12:60",      "tomorrow",   "17:05 or",  "2026-12-01 x",
-                                        "yesterdays", "1h 2",       "1d-2h",     "2026-12-01 17",
-                                        "2026-12-00", "2026-00-10", "2026-12--1"};
+    static const char *const texts[] = {"",
+                                        "5",
+                                        "x",
+                                        "2 fortnights",
+                                        "2026-13-01",
+                                        "2026-02-30",
+                                        "2026-12",
+                                        "25:00",
+                                        "12:60",
+                                        "tomorrow",
+                                        "17:05 or",
+                                        "2026-12-01 x",
+                                        "yesterdays",
+                                        "1h 2",
+                                        "1d-2h",
+                                        "2026-12-01 17",
+                                        "2026-12-00",
+                                        "2026-00-10",
+                                        "2026-12--1",
+                                        "01/01/27",
+                                        "27-01-01",
+                                        "1/12/2026",
+                                        "17:05+530",
+                                        "17:05+-1",
+                                        "17:05+01:60",
+                                        "2026-10-25 02:30" /* the clock shows it twice */};
     int64_t got;
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
