@@ -20,10 +20,13 @@ struct description {
     bool of_forwards; /* may be set beforehand: the notes say "forward", not "sink" */
     const struct action_words *words;
     const struct selection *selection;
-    bool named;           /* the operator has named the rows, and given no mere filter */
-    bool warns;           /* a note is a warning */
-    bool excludes;        /* a note says why rows that match are not selected */
-    char states[256];     /* of the selection: "2 retrying, 1 dead-lettered"; or "" */
+    bool named;       /* the operator has named the rows, and given no mere filter */
+    bool warns;       /* a note is a warning */
+    bool excludes;    /* a note says why rows that match are not selected */
+    char states[256]; /* of the selection: "2 retrying, 1 dead-lettered"; or "" */
+    /* If an id has several endpoints or sinks: " on the endpoints crm, shop", " for crm, mail"; or
+     * "". */
+    char scope[512];
     char error[NOTE_MAX]; /* of a selected row, if the filter has a cause's key; or "" */
     int count;
     struct note {

@@ -74,6 +74,7 @@ enum events_action {
 struct events_change {
     enum events_action action;
     struct events_filter filter;
+    const char *rows;  /* from selection_resolve_scopes, for filter.ids; NULL: on any endpoint */
     bool handler_only; /* leaves forwards alone */
 
     /* Results of events_select. events_release must follow. */

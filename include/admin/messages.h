@@ -49,7 +49,8 @@ enum message_action {
 /* The columns of messages_list. */
 extern const struct view messages_view;
 extern const struct view messages_forwards_view; /* shows its rows if all are forwards */
-/* The same two for the dashboard, where an unordered forward has the subject of its event. */
+extern const struct view messages_sink_view; /* for a filter with a sink, which each row names */
+/* The first two for the dashboard, where an unordered forward has the subject of its event. */
 extern const struct view messages_page_view, messages_forwards_page_view;
 /* The caller frees the rows. */
 enum status messages_list(struct db *db, const struct message_filter *filter,
@@ -71,6 +72,12 @@ enum status messages_count_states(struct db *db, enum message_action action,
                                   const struct selection *selection,
                                   struct db_rows **rows) MUST_CHECK;
 
+/* Returns one value: the sinks that an action concerns, or NULL if no selected message waits for
+ * several. For a filter without a sink. The caller frees the rows. */
+enum status messages_name_sinks(struct db *db, const struct message_filter *filter,
+                                const struct selection *selection,
+                                struct db_rows **rows) MUST_CHECK;
+
 /* The matching messages that a retry leaves out, each counted once. */
 struct messages_excluded {
     int64_t superseded; /* finished forwards that latest = on has made obsolete */
@@ -81,7 +88,8 @@ enum status messages_count_excluded(struct db *db, const struct message_filter *
                                     struct messages_excluded *excluded) MUST_CHECK;
 
 /* Changes the selected messages that still match the filter, resolves their reviews, and unblocks
- * their aggregates. Sinks that are gone or throttled are tried again; paused ones stay paused. */
+ * their aggregates. A filter for unsent states or for a cause takes a message only for the sinks
+ * that it matches. Sinks that are gone or throttled are tried again; paused ones stay paused. */
 enum status messages_change(struct db *db, enum message_action action,
                             const struct message_filter *filter, const struct selection *selection,
                             struct actor *actor, int64_t *changed) MUST_CHECK;

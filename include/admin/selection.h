@@ -15,6 +15,7 @@ struct selection {
     const char *keys;        /* a text[] literal, to be bound with db_text */
     const char *fingerprint; /* equal for equal sets of keys */
     const char *missing;     /* up to 20 requested ids that matched no row; NULL: none */
+    const char *at;          /* when the rows were selected, by the database's clock */
     struct db_rows *rows;    /* owns the texts */
 };
 
@@ -25,6 +26,14 @@ enum status selection_load(struct db *db, const char *sql, const struct db_param
                            const char *ids, struct selection *selection) MUST_CHECK;
 /* Legal on a zeroed struct. */
 void selection_release(struct selection *selection);
+
+#define SCOPE_ANY "*"
+/* Finds the endpoint that each of a list's events belongs to. scopes has a line for each line of
+ * ids, with names that are separated by spaces. The first name that is an endpoint or a forward of
+ * that event counts, or else the last one, which may be SCOPE_ANY. Returns one value, for the
+ * member rows of struct events_change. The caller frees the rows. */
+enum status selection_resolve_scopes(struct db *db, const char *ids, const char *scopes,
+                                     struct db_rows **rows) MUST_CHECK;
 
 enum ids_kind { IDS_MESSAGES, IDS_EVENTS };
 /* Counts the stored events or messages, in any state, whose id is one of the lines. */

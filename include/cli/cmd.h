@@ -42,6 +42,7 @@ struct cmd_option {
     const char *newer; /* like also, but shown in place of name, which scripts still use */
     bool exact;        /* cannot be abbreviated, so that older options' abbreviations stay valid */
     bool repeatable;   /* its values are in c->repeated; at most one option of a command */
+    bool harmless;     /* limits no action, so an action may ignore it with a warning */
 };
 
 /* Returns the name under which help and errors show an option. */
@@ -59,6 +60,7 @@ enum cmd_needs {
     CMD_PERIOD = 1 << 7,   /* --since and --until */
     CMD_DRY = 1 << 8,      /* --dry-run: cmd_confirmed lets nothing happen */
     CMD_ANY_CONF = 1 << 9, /* with --database too, whatever can be read of a configuration file */
+    CMD_ACTION = 1 << 10,  /* an operator's change; CMD_DRY implies it */
 };
 
 #define CMD_OPTIONS_MAX 16 /* a command's own options */
@@ -83,7 +85,7 @@ struct cmd {
     const struct cmd_option *options; /* ends with a row without a name; NULL: none */
     /* Ends with NULL; may be NULL. Each is a complete row, named "review resolve", whose arguments
      * begin after the verb. Without a verb this row runs, and must change nothing unasked. An
-     * option that only another verb has is accepted with a warning. */
+     * option that only another verb has gets a warning, or is refused: see cmd_may_ignore. */
     const struct cmd *const *subcommands;
     unsigned needs;
     int seconds; /* for all work in the database */
@@ -149,6 +151,9 @@ const struct cmd *cmd_subcommand(const struct cmd *cmd, int n);
 const char *cmd_verb(const struct cmd *subcommand);
 /* Returns the subcommand with that verb or alias, or cmd itself. */
 const struct cmd *cmd_find_verb(const struct cmd *cmd, const char *verb);
+/* Returns whether a command runs although it makes no use of an option, or of one of its values. An
+ * action does so only if the option is harmless: it could otherwise change more than was asked. */
+bool cmd_may_ignore(const struct cmd *cmd, const struct cmd_option *o) MUST_CHECK;
 /* Warns "--NAME is ignored WHEN" for each given option among names, separated by spaces. */
 void cmd_ignored(const struct command *c, const char *names, const char *when);
 /* Lists the options of a command, with those that its needs bring, by their place in struct
@@ -206,7 +211,7 @@ bool cmd_reads_yes(FILE *terminal) MUST_CHECK;
  * the count and returns false, with ST_OK. */
 bool cmd_confirmed(const struct command *c, int64_t count, const char *what, const char *fate,
                    enum status *status) MUST_CHECK;
-/* The same for a described selection. The question counts it by state. */
+/* The same for a described selection. The question counts it by state, and names its scope. */
 bool cmd_action_confirmed(const struct command *c, const struct description *d, const char *what,
                           enum status *status) MUST_CHECK;
 

@@ -6,10 +6,24 @@
 #include "admin/selection.h"
 #include "cli/cmd.h"
 
-/* Joins the arguments by newlines; the caller releases ids. The argument - stands for the list on
- * standard input: lines, a table or JSON. ids->data is NULL without arguments, and "" when no id is
- * named. */
-enum status ids_read(struct command *c, enum ids_kind kind, struct buf *ids) MUST_CHECK;
+enum { IDS_FORWARD_MAX = 2048 }; /* bytes; more than any forward's id has */
+
+struct ids {
+    struct buf lines;  /* an id on each; data is NULL without arguments, and "" if none is named */
+    struct buf scopes; /* a line for each id, as selection_resolve_scopes describes */
+    bool scoped;       /* some row may have named its event's endpoint, or its message's sink */
+    char sink[CONF_ENDPOINT_MAX + 1]; /* holds the result of ids_choose_sink */
+};
+
+/* Reads the arguments. The argument - stands for the list on standard input: lines, a table or
+ * JSON. ids_release must follow. */
+enum status ids_read(struct command *c, enum ids_kind kind, struct ids *ids) MUST_CHECK;
+void ids_release(struct ids *ids);
+
+/* Keeps an action on messages to the sink that their rows name. With a *sink, removes the rows of
+ * other sinks. Otherwise sets it to that of the rows, or reports that they differ. conf may be
+ * NULL. */
+enum status ids_choose_sink(const struct conf *conf, struct ids *ids, const char **sink) MUST_CHECK;
 
 /* Reports that the ids name nothing that meets the requirement, or that d's notes exclude all that
  * does. Returns ST_REFUSED. */

@@ -58,6 +58,19 @@ static void list_states(struct db_rows *rows, struct description *d)
     db_rows_free(rows);
 }
 
+/* Takes the row of a query for names, and frees it. */
+static void name_scope(struct db_rows *rows, const char *words, struct description *d)
+{
+    const char *names = rows != NULL ? db_value(rows, 0, DB_ONLY_COLUMN) : NULL;
+    char clean[sizeof(d->scope) - 32];
+
+    if (names != NULL) {
+        text_clean(clean, sizeof(clean), names, sizeof(clean) - 8, 0);
+        snprintf(d->scope, sizeof(d->scope), " %s %s", words, clean);
+    }
+    db_rows_free(rows);
+}
+
 /* keys, ids: those of the selected events and messages; may be NULL. The error only explains the
  * key, so a failure is ignored. */
 static void find_error(struct db *db, const char *cause, const char *keys, const char *ids,
@@ -233,6 +246,20 @@ static enum status note_unforwarded(struct db *db, const struct conf *conf, stru
     return status;
 }
 
+/* Counts the selected events by state, and names the endpoints of an id that several have. */
+static enum status summarize_events(struct db *db, struct description *d)
+{
+    struct db_rows *states = NULL, *endpoints = NULL;
+    const char *keys = d->selection->keys;
+    enum status status = view_query(db, SQL(description_event_states, .keys = TEXT(keys)), &states);
+
+    if (status == ST_OK && d->named && d->selection->count > 1)
+        status = db_query(db, SQL(description_endpoints, .keys = TEXT(keys)), &endpoints);
+    list_states(states, d);
+    name_scope(endpoints, "on the endpoints", d);
+    return status;
+}
+
 enum status describe_events(struct db *db, const struct conf *conf,
                             const struct events_change *change, struct description *d)
 {
@@ -253,7 +280,6 @@ enum status describe_events(struct db *db, const struct conf *conf,
     };
     const struct selection *s = &change->selection;
     const char *endpoint = change->filter.endpoint != NULL ? change->filter.endpoint : "";
-    struct db_rows *states = NULL;
     enum status status;
 
     *d = (struct description){true, &words[change->action], s, .named = change->filter.ids != NULL};
@@ -264,8 +290,7 @@ enum status describe_events(struct db *db, const struct conf *conf,
         add(d, false, "nothing to %s for: %s", d->words->verb, s->missing);
     note_forwards(change, d);
     find_error(db, change->filter.cause, s->keys, change->forwards.ids, d);
-    status = view_query(db, SQL(description_event_states, .keys = TEXT(s->keys)), &states);
-    list_states(states, d);
+    status = summarize_events(db, d);
     if (status != ST_OK || change->action == EVENTS_SKIP)
         return status;
     status = note_risky(db, conf, change->forwards.ids, change->forwards.replay_ids, d);
@@ -416,7 +441,7 @@ enum status describe_messages(struct db *db, enum message_action action,
         [MESSAGES_SKIP] = {"skip", "skipped", "never be sent", "is unsent"},
     };
     bool by_period = messages_resends(filter) && filter->ids == NULL;
-    struct db_rows *states;
+    struct db_rows *states, *sinks = NULL;
     enum status status;
 
     *d = (struct description){d->of_forwards, &words[action], selection,
@@ -428,6 +453,10 @@ enum status describe_messages(struct db *db, enum message_action action,
     find_error(db, filter->cause, NULL, selection->keys, d);
     status = messages_count_states(db, action, filter, selection, &states);
     list_states(states, d);
+    if (status == ST_OK && action == MESSAGES_SKIP && filter->sink == NULL &&
+        !filter->only_forwards)
+        status = messages_name_sinks(db, filter, selection, &sinks);
+    name_scope(sinks, "for", d);
     if (status != ST_OK || action == MESSAGES_SKIP)
         return status;
     status = note_excluded(db, filter, d);

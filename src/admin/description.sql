@@ -86,6 +86,13 @@ SELECT coalesce(e.state, 'not stored'), count(*)
        OFFSET 0) AS e ON true
  GROUP BY 1 ORDER BY 2 DESC, 1
 
+-- name: description_endpoints
+-- The endpoints of those events among $keys that share their id with another; null if none does.
+SELECT string_agg(DISTINCT endpoint, ', ' ORDER BY endpoint)
+  FROM (SELECT split_part(key, ' ', 2) AS endpoint, count(*) OVER (PARTITION BY substring(key FROM '^[^ ]* [^ ]* (.*)')) AS copies
+          FROM unnest($keys::text[]) AS key) AS events
+ WHERE copies > 1
+
 -- name: description_error
 -- An error whose cause has the key $cause, from the first of the events $keys or of the messages $ids.
 SELECT last_error FROM unnest(($keys::text[])[:20]) AS key, LATERAL (

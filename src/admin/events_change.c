@@ -44,7 +44,10 @@ static struct change_values bind_change(const struct events_change *change, char
 
     if (states[change->action] != NULL)
         filter.state = states[change->action];
-    return VALUES(change, .filters = events_bind(&filter, period),
+    return VALUES(change,
+                  .listed =
+                      VALUES(listed, .filters = events_bind(&filter, period), .rules = TEXT(NULL),
+                             .overrules = BOOL(false), .rows = TEXT(change->rows)),
                   .extra_kind = TEXT(extra_kind(change)));
 }
 
@@ -131,21 +134,23 @@ enum {
 static enum status query_forwards(struct db *db, struct events_change *change)
 {
     const enum events_action action = change->action;
+    const bool overrules = queue_ids_overrule(change->filter.ids, change->filter.ids_piped);
     struct buf rules;
     enum status status = queue_rules(change->forwards.conf, &rules);
 
     if (status == ST_OK)
         status = view_query(
             db,
-            SQL(events_select_forwards, .filters = EVENTS_FILTERS(&change->filter),
+            SQL(events_select_forwards,
+                .listed = VALUES(listed, .filters = EVENTS_FILTERS(&change->filter),
+                                 .rules = TEXT(rules.data), .overrules = BOOL(overrules),
+                                 .rows = TEXT(change->rows)),
                 .keys = TEXT(change->selection.keys),
                 .takes_failed = BOOL(action != EVENTS_REPLAY && action != EVENTS_RETRY_IGNORED),
                 .takes_delivered =
                     BOOL(action == EVENTS_REPLAY || action == EVENTS_RETRY_OR_REPLAY),
                 .takes_skipped = BOOL(action == EVENTS_RETRY_IGNORED && change->filter.ids != NULL),
-                .is_skip = BOOL(action == EVENTS_SKIP),
-                .overrules = BOOL(queue_ids_overrule(change->filter.ids, change->filter.ids_piped)),
-                .rules = TEXT(rules.data)),
+                .is_skip = BOOL(action == EVENTS_SKIP)),
             &change->forwards.rows);
     buf_release(&rules);
     return status;

@@ -1,9 +1,17 @@
 -- The statements of events_change.c.
 
 -- import: admin/sql_parts.sql
--- set: change filters $extra_kind
+-- set: listed filters $rules $overrules $rows
+-- set: change listed $extra_kind
 -- set: change_selection change $origins
 -- set: change_confirmed change $keys $note
+
+-- name: among_rows
+-- with: listed
+-- A part: the event is on the endpoint that its row of a list has named. $rows: "ENDPOINT ID", or "* ID" for any.
+($rows::text IS NULL
+ OR (endpoint || ' ' || event_id IN (SELECT unnest((SELECT $rows::text[])))) IS TRUE
+ OR ('* ' || event_id IN (SELECT unnest((SELECT $rows::text[])))) IS TRUE)
 
 -- name: receipt_qualifies
 -- with: change
@@ -11,7 +19,7 @@
 -- kind:
 --   'finished'  processed or ignored receipts that still have their payload; skipped ones only if named by id
 --   'held'      receipts that a pause holds
-(:event_scope
+(:event_scope AND :among_rows
  AND ($states::text IS NULL OR :receipt_state = ANY (string_to_array($states, ' ')))
  AND :finished_filter
  AND ($cause::text IS NULL OR (processed_at IS NULL OR $states = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
@@ -44,21 +52,27 @@ SELECT :event_key, event_id FROM webhook_inbox
 -- name: events_select_to_skip
 -- with: change_selection
 -- A skip also covers failed requests. These have no receipt, so they match neither a state nor a cause.
+-- An event without a handler has an ignored receipt, but is listed as ignored only if no forward is delivered or unsent.
 :events_select
+   AND CASE WHEN $states = 'ignored'
+            THEN (SELECT true FROM hookonce_forwards AS f
+                   WHERE (f.provider, f.endpoint, f.event_id) = (webhook_inbox.provider, webhook_inbox.endpoint, webhook_inbox.event_id)
+                     AND f.state <> 'ignored' LIMIT 1) IS NULL
+            ELSE true END
 UNION ALL
 SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_failures AS f) AS failures
  WHERE :endpoint_filter AND :type_filter AND :period_filter AND $states IS NULL AND $cause IS NULL
-   AND ($ids IS NULL OR event_id = ANY (string_to_array($ids, E'\n')))
+   AND ($ids IS NULL OR event_id = ANY (string_to_array($ids, E'\n'))) AND :among_rows
 
 -- name: events_select_forwards
--- with: filters $rules $overrules
+-- with: listed
 -- Chooses the forwards that an action would change. $keys: the keys of the receipts that qualify by themselves.
 -- $rules: as written by queue_rules.
 -- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number),
 -- the delivered ones among them (ids, number), and the number of superseded forwards that were left out.
 WITH matching AS NOT MATERIALIZED (
   SELECT provider, endpoint, event_id, processed_at IS NULL AS unprocessed, :receipt_state AS receipt_state
-    FROM webhook_inbox WHERE :event_scope
+    FROM webhook_inbox WHERE :event_scope AND :among_rows
 ), candidates AS (
   -- The join starts from the receipts if ids are given or delivered forwards are wanted. Otherwise it starts from
   -- the unsent forwards, which are few.

@@ -74,9 +74,10 @@ SELECT CASE WHEN $cause::text IS NOT NULL
 --   $older           the minimum age in seconds
 --   $default_states  the states to use if $states is null
 --   $keys            those of a selection
+--   $selected_at     its time
 --   $rules           as written by queue_rules
 --   $overrules       an operator has typed or chosen the $ids
--- set: message_list filters $rules $overrules $older $default_states $limit $offset $keys $sink $kinds $tenant $is_resend $only_forwards
+-- set: message_list filters $rules $overrules $older $default_states $limit $offset $keys $selected_at $sink $kinds $tenant $is_resend $only_forwards
 
 -- name: message_rows
 -- The messages that a list considers. messages.c replaces this with one of the next four relations.
@@ -154,7 +155,7 @@ LIMIT 8 * ($limit + $offset)
 -- that sink. $kinds: the pairs of aggregate type and event type that the sink takes, or null if it is not configured.
 -- A message that went only to other sinks is ignored.
 WITH messages AS NOT MATERIALIZED (
-  SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, delivered_to, o.sink,
+  SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, delivered_to, o.sink, $sink::text AS for_sink,
          source_provider, source_endpoint, source_event_id, :message_key AS key,
          :message_redacted AS redacted,
          published_at, coalesce(d.attempts, 0) AS attempts, CASE WHEN outcome IS NULL THEN d.last_error END AS last_error,

@@ -129,17 +129,19 @@ static struct filters_values bind_filter(const struct message_filter *filter)
                   .until_id = TEXT(NULL));
 }
 
-/* action: NULL for a list. keys: those of a selection, or NULL. parts: one of those above, or NULL
+/* action: NULL for a list. selection may be NULL. parts: one of those above, or NULL
  * for all that can match. query_release must follow. */
 static enum status query_init(struct query *query, struct db *db,
                               const struct message_filter *filter, const struct action *action,
-                              const char *keys, const struct sql_part *parts)
+                              const struct selection *selection, const struct sql_part *parts)
 {
     const enum status written = queue_rules(filter->conf, &query->rules);
     struct message_list_values values = VALUES(
         message_list, .filters = bind_filter(filter), .older = INT(filter->older),
         .default_states = TEXT(action != NULL ? action->default_states : MESSAGE_STATES_UNSENT),
-        .limit = INT(filter->limit), .offset = INT(filter->offset), .keys = TEXT(keys),
+        .limit = INT(filter->limit), .offset = INT(filter->offset),
+        .keys = TEXT(selection != NULL ? selection->keys : NULL),
+        .selected_at = TEXT(selection != NULL ? selection->at : NULL),
         .sink = TEXT(sink_name(filter, query->sink)), .kinds = TEXT(NULL),
         .rules = TEXT(query->rules.data),
         .overrules = BOOL(queue_ids_overrule(filter->ids, filter->ids_piped)),
@@ -166,23 +168,31 @@ static void query_release(struct query *query)
     buf_release(&query->rules);
 }
 
+/* The columns of a list, after those that identify a row. */
+/* clang-format off */
+#define DETAIL_COLUMNS                                                                             \
+    {"event_type", "event_type", "type", VIEW_TEXT},                                               \
+    {"aggregate_id", "aggregate_id", "aggregate", VIEW_TEXT},                                      \
+    {"state", "state", "state", VIEW_WORD},                                                        \
+    {"attempts", "attempts", "att", VIEW_NUMBER},                                                  \
+    {"greatest(extract(epoch FROM now() - created_at), 0)::bigint", "age_seconds", "age",          \
+     VIEW_AGE},                                                                                    \
+    {"created_at", "created_at", "created", VIEW_TIME},                                            \
+    {"array_to_string(delivered_to, ' ')", "delivered_to", "delivered to", VIEW_TEXT},             \
+    {"source_endpoint", "source_endpoint", NULL, VIEW_TEXT},                                       \
+    {"source_event_id", "source_event_id", NULL, VIEW_TEXT},                                       \
+    {"redacted::text", "redacted", NULL, VIEW_JSON},                                               \
+    {"last_error", "last_error", NULL, VIEW_TEXT},                                                 \
+    {":message_hold", "held", NULL, VIEW_TEXT},                                                    \
+    {messages_remark_sql, NULL, "last error", VIEW_LINE}
+/* clang-format on */
+
 static const struct view_column columns[] = {
-    {"key", "id", "message", VIEW_WORD},
-    {"event_type", "event_type", "type", VIEW_TEXT},
-    {"aggregate_id", "aggregate_id", "aggregate", VIEW_TEXT},
-    {"state", "state", "state", VIEW_WORD},
-    {"attempts", "attempts", "att", VIEW_NUMBER},
-    {"greatest(extract(epoch FROM now() - created_at), 0)::bigint", "age_seconds", "age", VIEW_AGE},
-    {"created_at", "created_at", "created", VIEW_TIME},
-    {"array_to_string(delivered_to, ' ')", "delivered_to", "delivered to", VIEW_TEXT},
-    {"source_endpoint", "source_endpoint", NULL, VIEW_TEXT},
-    {"source_event_id", "source_event_id", NULL, VIEW_TEXT},
-    {"redacted::text", "redacted", NULL, VIEW_JSON},
-    {"last_error", "last_error", NULL, VIEW_TEXT},
-    {":message_hold", "held", NULL, VIEW_TEXT},
-    {messages_remark_sql, NULL, "last error", VIEW_LINE},
-    {0},
-};
+    {"key", "id", "message", VIEW_WORD}, DETAIL_COLUMNS, {0}};
+static const struct view_column sink_columns[] = {{"key", "id", "message", VIEW_WORD},
+                                                  {"for_sink", "sink", "sink", VIEW_WORD},
+                                                  DETAIL_COLUMNS,
+                                                  {0}};
 
 const struct view messages_view = {
     .columns = columns,
@@ -194,6 +204,9 @@ const struct view messages_view = {
 
 const struct view messages_forwards_view = {
     .columns = columns, .none = "no forwards", .spare = "|created|delivered to|"};
+
+const struct view messages_sink_view = {
+    .columns = sink_columns, .none = "no messages", .spare = "|created|delivered to|"};
 
 static const struct view_column page_columns[] = {
     {"key", "id", "message", VIEW_WORD},
@@ -279,14 +292,14 @@ enum status messages_deliveries(struct db *db, const char *ids, struct db_rows *
 }
 
 /* Selects the messages that match the filter and that the action can change. ending: the end of the
- * statement. keys: the parameter of messages_selected_sql, or NULL. */
+ * statement. confirmed: for messages_selected_sql, or NULL. */
 static enum status load(struct db *db, const struct action *action,
-                        const struct message_filter *filter, const char *ending, const char *keys,
-                        struct selection *selection)
+                        const struct message_filter *filter, const char *ending,
+                        const struct selection *confirmed, struct selection *selection)
 {
     struct query query;
     struct buf sql;
-    enum status status = query_init(&query, db, filter, action, keys, NULL);
+    enum status status = query_init(&query, db, filter, action, confirmed, NULL);
 
     *selection = (struct selection){0};
     buf_init(&sql, SQL_TEXT_MAX);
@@ -310,12 +323,12 @@ enum status messages_select(struct db *db, enum message_action action,
 
 /* Runs a statement that follows the definition of "messages". */
 static enum status summarize(struct db *db, const struct action *action,
-                             const struct message_filter *filter, const char *keys,
+                             const struct message_filter *filter, const struct selection *selection,
                              const char *statement, struct db_rows **rows)
 {
     struct query query;
     struct buf sql;
-    enum status status = query_init(&query, db, filter, action, keys, NULL);
+    enum status status = query_init(&query, db, filter, action, selection, NULL);
 
     *rows = NULL;
     buf_init(&sql, SQL_TEXT_MAX);
@@ -332,7 +345,24 @@ enum status messages_count_states(struct db *db, enum message_action action,
                                   const struct message_filter *filter,
                                   const struct selection *selection, struct db_rows **rows)
 {
-    return summarize(db, &actions[action], filter, selection->keys, messages_states_sql, rows);
+    return summarize(db, &actions[action], filter, selection, messages_states_sql, rows);
+}
+
+/* Binds the filters of deliveries_taken. A resend takes whole messages, and so does a mere id. */
+static struct filters_values bind_deliveries(const struct message_filter *filter, const char *keys)
+{
+    struct message_filter narrowing = {.ids = keys, .cause = filter->cause};
+
+    if (!messages_resends(filter))
+        narrowing.states = filter->states;
+    return bind_filter(&narrowing);
+}
+
+enum status messages_name_sinks(struct db *db, const struct message_filter *filter,
+                                const struct selection *selection, struct db_rows **rows)
+{
+    return view_query(db, SQL(messages_sinks, .filters = bind_deliveries(filter, selection->keys)),
+                      rows);
 }
 
 enum status messages_count_excluded(struct db *db, const struct message_filter *filter,
@@ -363,21 +393,42 @@ static enum status remember(struct db *db, const char *keys)
     return sql_execute(db, SQL(messages_remember, .ids = TEXT(keys)));
 }
 
-static enum status change(struct db *db, enum message_action action,
-                          const struct message_filter *filter, const char *ids)
+/* sink: the only one to change, or NULL. */
+static enum status change_for(struct db *db, enum message_action action,
+                              const struct message_filter *filter, const char *ids,
+                              const char *sink)
 {
     struct queue_resend resend = {.overrules = queue_ids_overrule(filter->ids, filter->ids_piped)};
-    char sink[CONF_ENDPOINT_MAX + 1];
     enum status status;
     struct buf rules;
 
     if (action == MESSAGES_SKIP)
-        return queue_skip(db, ids, sink_name(filter, sink));
+        return queue_skip(db, ids, sink);
     status = queue_rules(filter->conf, &rules);
     resend.rules = rules.data;
     if (status == ST_OK)
-        status = queue_retry(db, ids, sink_name(filter, sink), &resend);
+        status = queue_retry(db, ids, sink, &resend);
     buf_release(&rules);
+    return status;
+}
+
+/* A message that is dead-lettered for one sink may be on its way to another, which a filter for
+ * dead letters must leave alone. */
+static enum status change(struct db *db, enum message_action action,
+                          const struct message_filter *filter, const char *ids)
+{
+    enum { SINK, IDS };
+    char sink[CONF_ENDPOINT_MAX + 1];
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    if (filter->sink != NULL || filter->only_forwards)
+        return change_for(db, action, filter, ids, sink_name(filter, sink));
+    status = sql_query(db, SQL(messages_by_sink, .filters = bind_deliveries(filter, ids)), &rows);
+    for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++)
+        status =
+            change_for(db, action, filter, db_value(rows, row, IDS), db_value(rows, row, SINK));
+    db_rows_free(rows);
     return status;
 }
 
@@ -393,8 +444,7 @@ enum status messages_change(struct db *db, enum message_action action,
         return status;
     status = queue_lock(db, selection->keys);
     if (status == ST_OK)
-        status =
-            load(db, &actions[action], filter, messages_selected_sql, selection->keys, &locked);
+        status = load(db, &actions[action], filter, messages_selected_sql, selection, &locked);
     if (status == ST_OK && locked.count > 0)
         status = change(db, action, filter, locked.keys);
     if (status == ST_OK && locked.count > 0)

@@ -92,8 +92,36 @@ ORDER BY id LIMIT nullif($limit, 0) OFFSET $offset
 
 -- name: messages_selected
 -- with: message_list
--- Ends that query when the action is confirmed.
+-- Ends that query when the action is confirmed. A message that has been finished since it was shown is not sent again.
 AND (id::text IN (SELECT unnest((SELECT $keys::text[])))) IS TRUE
+AND (published_at BETWEEN $selected_at::timestamptz AND clock_timestamp()) IS NOT TRUE
+
+-- name: deliveries_taken
+-- with: filters
+-- A relation of the deliveries of the messages $ids, an array. taken: the delivery matches the filters.
+(SELECT message_id, q.sink, ($states::text IS NULL OR state = ANY (string_to_array($states, ' ')))
+                            AND ($cause::text IS NULL OR :message_cause_filter IS TRUE) AS taken
+   FROM unnest($ids::text::bigint[]) AS chosen (id),
+        LATERAL (SELECT * FROM hookonce_queue_states WHERE message_id = chosen.id OFFSET 0) AS q)
+
+-- name: messages_by_sink
+-- with: filters
+-- Divides the messages $ids. Returns each sink with the messages that match the filters for it but not for all their
+-- sinks, and then no sink with the rest.
+WITH partly AS (
+  SELECT message_id, sink FROM (SELECT *, bool_and(taken) OVER (PARTITION BY message_id) AS whole FROM :deliveries_taken AS d) AS d
+   WHERE taken AND NOT whole
+)
+SELECT sink, array_agg(message_id) FROM partly GROUP BY sink
+UNION ALL
+SELECT NULL, array_agg(id) FROM (SELECT unnest($ids::text::bigint[]) EXCEPT SELECT message_id FROM partly) AS rest (id) HAVING count(*) > 0
+
+-- name: messages_sinks
+-- with: filters
+-- The sinks for which the messages $ids are taken, if any of them waits for several; else null.
+SELECT CASE WHEN max(sinks) > 1 THEN string_agg(DISTINCT sink, ', ' ORDER BY sink) END
+  FROM (SELECT *, count(*) OVER (PARTITION BY message_id) AS sinks FROM :deliveries_taken AS d) AS d
+ WHERE taken
 
 -- name: messages_states
 -- with: message_list

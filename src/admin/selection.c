@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-enum { COLUMN_COUNT, COLUMN_KEYS, COLUMN_FINGERPRINT, COLUMN_MISSING };
+enum { COLUMN_COUNT, COLUMN_KEYS, COLUMN_FINGERPRINT, COLUMN_MISSING, COLUMN_AT };
 
 enum status selection_load(struct db *db, const char *sql, const struct db_params *params,
                            const char *ids, struct selection *selection)
@@ -29,6 +29,7 @@ enum status selection_load(struct db *db, const char *sql, const struct db_param
     selection->keys = db_value(selection->rows, 0, COLUMN_KEYS);
     selection->fingerprint = db_value(selection->rows, 0, COLUMN_FINGERPRINT);
     selection->missing = db_value(selection->rows, 0, COLUMN_MISSING);
+    selection->at = db_value(selection->rows, 0, COLUMN_AT);
     return ST_OK;
 }
 
@@ -36,6 +37,12 @@ void selection_release(struct selection *selection)
 {
     db_rows_free(selection->rows);
     *selection = (struct selection){0};
+}
+
+enum status selection_resolve_scopes(struct db *db, const char *ids, const char *scopes,
+                                     struct db_rows **rows)
+{
+    return sql_query(db, SQL(selection_scopes, .ids = TEXT(ids), .scopes = TEXT(scopes)), rows);
 }
 
 static const char known_events_sql[] =

@@ -278,22 +278,26 @@ void cmd_notes(const struct description *d)
         cmd_warn("%s", d->notes[i].text);
 }
 
-/* states: those of the things that are counted, or "". */
+/* scope, states: as in struct description. */
 static bool confirm(const struct command *c, int64_t count, const char *what, const char *fate,
-                    const char *states, enum status *status)
+                    const char *scope, const char *states, enum status *status)
 {
     const char *plural = count == 1 ? "" : "s";
+    const int64_t asked = clock_ms();
 
     *status = ST_OK;
     if (c->dry_run)
-        printf("%" PRId64 " %s%s would %s\n", count, what, plural, fate);
+        printf("%" PRId64 " %s%s would %s%s\n", count, what, plural, fate, scope);
     if (c->dry_run || c->yes)
         return !c->dry_run;
-    printf("%" PRId64 " %s%s will %s%s%s. Continue? [y/N] ", count, what, plural, fate,
+    printf("%" PRId64 " %s%s will %s%s%s%s. Continue? [y/N] ", count, what, plural, fate, scope,
            states[0] != '\0' ? ": " : "", states);
     fflush(stdout);
-    if (cmd_reads_yes(cmd_open_terminal(c)))
+    if (cmd_reads_yes(cmd_open_terminal(c))) {
+        if (c->db != NULL) /* the time to answer does not count towards the time limit */
+            db_until(c->db, db_deadline(c->db) + (clock_ms() - asked));
         return true;
+    }
     *status = cmd_fail(ST_REFUSED, "nothing was changed: answer y at a terminal, or use --yes");
     return false;
 }
@@ -301,13 +305,13 @@ static bool confirm(const struct command *c, int64_t count, const char *what, co
 bool cmd_confirmed(const struct command *c, int64_t count, const char *what, const char *fate,
                    enum status *status)
 {
-    return confirm(c, count, what, fate, "", status);
+    return confirm(c, count, what, fate, "", "", status);
 }
 
 bool cmd_action_confirmed(const struct command *c, const struct description *d, const char *what,
                           enum status *status)
 {
-    return confirm(c, d->selection->count, what, d->words->effect, d->states, status);
+    return confirm(c, d->selection->count, what, d->words->effect, d->scope, d->states, status);
 }
 
 enum status cmd_read(const char *path, struct buf *out)

@@ -64,22 +64,25 @@ static void print_words(const char *args)
     }
 }
 
-/* Includes the subcommands' options, which may precede the verb. */
-static void print_option_names(const struct cmd *cmd)
+/* Prints the options of owner that cmd accepts. Those of subcommands may precede the verb. */
+static void print_option_names(const struct cmd *cmd, const struct cmd *owner)
 {
     const struct cmd_option *options[CMD_ALL];
 
-    cmd_options(cmd, options);
+    cmd_options(owner, options);
     for (int i = 0; i < CMD_ALL; i++) {
-        if (options[i] != NULL)
-            printf(" --%s", options[i]->name);
-        if (options[i] != NULL && options[i]->also != NULL)
-            printf(" --%s", options[i]->also);
-        if (options[i] != NULL && options[i]->newer != NULL)
-            printf(" --%s", options[i]->newer);
+        const struct cmd_option *o = options[i];
+
+        if (o == NULL || (owner != cmd && !cmd_may_ignore(cmd, o)))
+            continue;
+        printf(" --%s", o->name);
+        if (o->also != NULL)
+            printf(" --%s", o->also);
+        if (o->newer != NULL)
+            printf(" --%s", o->newer);
     }
-    for (int i = 0; cmd_subcommand(cmd, i) != NULL; i++)
-        print_option_names(cmd_subcommand(cmd, i));
+    for (int i = 0; cmd_subcommand(owner, i) != NULL; i++)
+        print_option_names(cmd, cmd_subcommand(owner, i));
 }
 
 static void print_command(const struct cmd *cmd)
@@ -104,7 +107,7 @@ static void print_command(const struct cmd *cmd)
         puts("\" ;;");
     }
     printf("    '%s':*) words=\"--help", cmd->name);
-    print_option_names(cmd);
+    print_option_names(cmd, cmd);
     print_words(cmd->args);
     for (int i = 0; cmd_subcommand(cmd, i) != NULL; i++)
         print_names(cmd_verb(cmd_subcommand(cmd, i)), cmd_subcommand(cmd, i)->also);

@@ -3,6 +3,7 @@
 #include "common/buf.h"
 #include "common/charset.h"
 #include "common/transcode.h"
+#include "conf/tenant.h"
 
 #include <ctype.h>
 #include <json-c/json_tokener.h>
@@ -11,7 +12,8 @@
 /* The ids extracted from JSON, a table or plain lines. Each buffer holds one value a line. */
 struct id_list {
     const char *const *titles; /* of the id's column or member, best first; ends with NULL */
-    struct buf ids;
+    const char *scope_title;   /* of the column or member with the endpoint or sink */
+    struct buf ids, scopes;    /* as in struct ids */
     /* Without a header, "a,b" is either a row that begins with the id a, or one id. */
     struct buf whole_lines; /* the ids if each line is one id */
     struct buf ambiguous;   /* the whole lines that could also be rows */
@@ -30,6 +32,7 @@ struct cell {
 struct layout {
     char separator; /* ' ': two or more spaces, as in hookonce's tables; '\n': one column */
     int column;     /* of the id; -1: there is no header */
+    int scope;      /* the column of the endpoint or sink; -1: none */
 };
 
 /* Appends a value to a buffer of lines, unless it is empty. */
@@ -40,27 +43,50 @@ static void id_list_add(struct buf *lines, const char *value, size_t len)
     buf_add(lines, value, len);
 }
 
-static bool add_json(struct json_object *value, struct id_list *list)
+/* Returns whether a cell can be an endpoint's or sink's name. Another program's list may have a URL
+ * under such a title. */
+static bool is_name(const struct cell *cell)
+{
+    return cell->len > 0 && strcspn(cell->at, " :\n") >= cell->len;
+}
+
+/* Adds the scope of an id: the name in the cell, or else any. cell may be NULL. */
+static void add_scope(struct buf *scopes, const struct cell *cell)
+{
+    if (cell != NULL && is_name(cell))
+        buf_add(scopes, cell->at, cell->len);
+    else
+        buf_text(scopes, SCOPE_ANY);
+    buf_text(scopes, "\n");
+}
+
+/* scope: that of the object around the value; may be NULL. */
+static bool add_json(struct json_object *value, const char *scope, struct id_list *list)
 {
     struct json_object *member = NULL;
     const char *id;
 
     if (json_object_is_type(value, json_type_array)) {
         for (size_t i = 0; i < json_object_array_length(value); i++) {
-            if (!add_json(json_object_array_get_idx(value, i), list))
+            if (!add_json(json_object_array_get_idx(value, i), scope, list))
                 return false;
         }
         return true;
     }
     if (json_object_is_type(value, json_type_object)) {
+        const char *own = json_object_get_string(json_object_object_get(value, list->scope_title));
+
         for (const char *const *title = list->titles; *title != NULL && member == NULL; title++)
             member = json_object_object_get(value, *title);
-        return member != NULL && add_json(member, list);
+        return member != NULL && add_json(member, own != NULL ? own : scope, list);
     }
     id = json_object_get_string(value);
     if (id == NULL || strchr(id, '\n') != NULL)
         return false;
     id_list_add(&list->ids, id, strlen(id));
+    if (id[0] != '\0')
+        add_scope(&list->scopes,
+                  scope != NULL ? &(struct cell){scope, strlen(scope), false} : NULL);
     return true;
 }
 
@@ -74,7 +100,7 @@ static bool parse_json(const char *text, struct id_list *list)
     while (good && text < end) {
         struct json_object *value = json_tokener_parse_ex(tokener, text, (int)(end - text) + 1);
 
-        good = value != NULL && add_json(value, list);
+        good = value != NULL && add_json(value, NULL, list);
         json_object_put(value);
         text += json_tokener_get_parse_end(tokener);
     }
@@ -82,6 +108,8 @@ static bool parse_json(const char *text, struct id_list *list)
         json_tokener_free(tokener);
     if (!good && list->ids.data != NULL)
         list->ids.data[list->ids.len = 0] = '\0';
+    if (!good && list->scopes.data != NULL)
+        list->scopes.data[list->scopes.len = 0] = '\0';
     return good;
 }
 
@@ -171,14 +199,17 @@ static int find_column(const char *line, char separator, const char *title)
 
 /* Finds the header, and returns where the rows begin. Below the first line, only the best title
  * counts as a header, because words like "event" also occur as values. */
-static const char *read_header(const char *text, const char *const *titles, struct layout *layout)
+static const char *read_header(const char *text, const struct id_list *list, struct layout *layout)
 {
+    const char *const *titles = list->titles;
+
     for (int t = 0; titles[t] != NULL; t++) {
         const char *line = text + strspn(text, " \n");
 
         for (int n = 0; n < (t == 0 ? HEADER_LINES : 1); n++, line = next_line(line)) {
             layout->separator = find_separator(line);
             layout->column = find_column(line, layout->separator, titles[t]);
+            layout->scope = find_column(line, layout->separator, list->scope_title);
             if (layout->column >= 0)
                 return next_line(line);
         }
@@ -203,50 +234,88 @@ static void add_cell(struct buf *lines, const struct cell *cell)
         buf_add(lines, cell->at[i] == '\n' ? " " : cell->at + i, 1);
 }
 
-/* Reads a row, keeps the cell in the id's column, and returns the number of cells. */
-static int read_row(const char **cursor, const struct layout *layout, struct cell *id)
+/* Returns a cell of the row that begins at row; an empty one if the row has no such column. */
+static struct cell cell_at(const char *row, char separator, int column)
 {
     struct cell cell;
-    int count = 0;
 
-    *id = (struct cell){.at = ""};
-    for (bool more = true; more; count++) {
-        more = read_cell(cursor, layout->separator, &cell);
-        if (count == layout->column)
-            *id = cell;
+    for (bool more = column >= 0; more; column--) {
+        more = read_cell(&row, separator, &cell);
+        if (column == 0)
+            return cell;
     }
+    return (struct cell){.at = ""};
+}
+
+/* Moves *cursor past a row, and returns the number of its cells. */
+static int skip_row(const char **cursor, char separator)
+{
+    struct cell cell;
+    int count = 1;
+
+    while (read_cell(cursor, separator, &cell))
+        count++;
     return count;
+}
+
+/* A table of hookonce may have lost its header to grep. The endpoint or sink is then the third or
+ * the second cell of a row, if either is one at all. */
+static void add_guessed_scope(struct buf *scopes, const char *row, char separator)
+{
+    for (int column = 2; separator == ' ' && column > 0; column--) {
+        const struct cell cell = cell_at(row, separator, column);
+
+        if (is_name(&cell))
+            buf_format(scopes, "%.*s ", (int)cell.len, cell.at);
+    }
+    add_scope(scopes, NULL);
 }
 
 /* Without a header, the id is the line's first word or quoted cell. */
 static void add_bare_row(const char **cursor, struct id_list *list)
 {
     struct cell line = {*cursor, strcspn(*cursor, "\n"), false}, id;
+    char separator;
 
     trim(&line);
     *cursor = line.at;
-    read_row(cursor, &(struct layout){find_separator(line.at), 0}, &id);
+    separator = find_separator(line.at);
+    id = cell_at(line.at, separator, 0);
+    skip_row(cursor, separator);
     if (!id.quoted)
         id.len = strcspn(id.at, SEPARATORS " \n");
     add_cell(&list->ids, &id);
+    if (id.len > 0)
+        add_guessed_scope(&list->scopes, line.at, separator);
     add_cell(&list->whole_lines, id.quoted ? &id : &line);
     if (!id.quoted && id.len < line.len)
         add_cell(&list->ambiguous, &line);
 }
 
+static void add_row(const char **cursor, const struct layout *layout, struct id_list *list)
+{
+    const struct cell id = cell_at(*cursor, layout->separator, layout->column);
+    const struct cell scope = cell_at(*cursor, layout->separator, layout->scope);
+    /* A narrow hookonce table has errors on lines of their own. */
+    const bool is_remark = skip_row(cursor, layout->separator) == 1 && layout->separator == ' ';
+
+    if (is_remark || id.len == 0)
+        return;
+    add_cell(&list->ids, &id);
+    add_scope(&list->scopes, &scope);
+}
+
 static void parse_table(const char *text, struct id_list *list)
 {
     struct layout layout = {.column = -1};
-    struct cell id;
 
-    for (text = read_header(text, list->titles, &layout); *text != '\0';) {
+    for (text = read_header(text, list, &layout); *text != '\0';) {
         if (is_decoration(text))
             text = next_line(text);
         else if (layout.column < 0)
             add_bare_row(&text, list);
-        else if (read_row(&text, &layout, &id) > 1 || layout.separator != ' ')
-            add_cell(&list->ids,
-                     &id); /* a narrow hookonce table has errors on lines of their own */
+        else
+            add_row(&text, &layout, list);
     }
 }
 
@@ -271,6 +340,17 @@ static const char *const titles[][5] = {
     [IDS_EVENTS] = {"event_id", "event", "id"},
     [IDS_MESSAGES] = {"idempotency_key", "message_id", "message", "id"},
 };
+static const char *const scope_titles[] = {[IDS_EVENTS] = "endpoint", [IDS_MESSAGES] = "sink"};
+
+/* Adds lines of ids that have no scope. */
+static void add_bare_ids(struct ids *ids, const char *lines)
+{
+    id_list_add(&ids->lines, lines, strlen(lines));
+    for (const char *at = lines; *at != '\0'; at = next_line(at))
+        add_scope(&ids->scopes, NULL);
+    if (lines[0] != '\0' && lines[strlen(lines) - 1] == '\n') /* an empty id follows */
+        add_scope(&ids->scopes, NULL);
+}
 
 /* Replaces line ends, no-break spaces and psql's Unicode borders by ASCII, in place. */
 static void normalise(char *text)
@@ -318,13 +398,13 @@ static enum status read_text(struct buf *text)
 /* Adds the ids of a list. A line such as "a,b" may be a row or a single id: if the database has
  * such an id, all lines are taken as whole ids. */
 static enum status add_list(struct db *db, enum ids_kind kind, const struct id_list *list,
-                            struct buf *ids)
+                            struct ids *ids)
 {
-    const struct buf *chosen;
     int64_t known = 0;
     enum status status = ST_OK;
 
-    if (buf_failed(&list->ids) || buf_failed(&list->whole_lines) || buf_failed(&list->ambiguous))
+    if (buf_failed(&list->ids) || buf_failed(&list->scopes) || buf_failed(&list->whole_lines) ||
+        buf_failed(&list->ambiguous))
         return ST_NOMEM;
     if (list->ambiguous.len > 0)
         status = known_ids_count(db, kind, list->ambiguous.data, &known);
@@ -332,16 +412,21 @@ static enum status add_list(struct db *db, enum ids_kind kind, const struct id_l
         cmd_warn("the list has no column %s: reading the first one", list->titles[0]);
     if (list->ids.len == 0)
         cmd_warn("standard input has no ids");
-    chosen = known > 0 ? &list->whole_lines : &list->ids;
-    if (chosen->len > 0)
-        id_list_add(ids, chosen->data, chosen->len);
+    if (known > 0) {
+        add_bare_ids(ids, list->whole_lines.data);
+    } else if (list->ids.len > 0) {
+        id_list_add(&ids->lines, list->ids.data, list->ids.len);
+        buf_add(&ids->scopes, list->scopes.data, list->scopes.len);
+        ids->scoped |= strspn(list->scopes.data, SCOPE_ANY "\n") < list->scopes.len;
+    }
     return status;
 }
 
-static enum status read_list(struct db *db, enum ids_kind kind, struct buf *ids)
+static enum status read_list(struct db *db, enum ids_kind kind, struct ids *ids)
 {
-    struct id_list list = {.titles = titles[kind]};
-    struct buf text, *buffers[] = {&text, &list.ids, &list.whole_lines, &list.ambiguous};
+    struct id_list list = {.titles = titles[kind], .scope_title = scope_titles[kind]};
+    struct buf text,
+        *buffers[] = {&text, &list.ids, &list.scopes, &list.whole_lines, &list.ambiguous};
     const char *error;
     enum status status;
 
@@ -359,22 +444,97 @@ static enum status read_list(struct db *db, enum ids_kind kind, struct buf *ids)
     return status;
 }
 
-enum status ids_read(struct command *c, enum ids_kind kind, struct buf *ids)
+enum status ids_read(struct command *c, enum ids_kind kind, struct ids *ids)
 {
     enum status status = ST_OK;
 
-    buf_init(ids, IDS_MAX);
+    ids->scoped = false;
+    buf_init(&ids->lines, IDS_MAX);
+    buf_init(&ids->scopes, IDS_MAX);
     if (c->count > 0)
-        buf_add(ids, "", 0); /* "" selects none, NULL would select all */
+        buf_add(&ids->lines, "", 0); /* "" selects none, NULL would select all */
     for (int i = 0; i < c->count && status == ST_OK; i++) {
         if (strcmp(c->args[i], "-") != 0) {
-            id_list_add(ids, c->args[i], strlen(c->args[i]));
+            add_bare_ids(ids, c->args[i]);
             continue;
         }
         c->piped = true;
         status = read_list(c->db, kind, ids);
     }
-    return status == ST_OK ? buf_status(ids, ST_NOMEM) : status;
+    if (status == ST_OK)
+        status = buf_status(&ids->scopes, ST_NOMEM);
+    return status == ST_OK ? buf_status(&ids->lines, ST_NOMEM) : status;
+}
+
+void ids_release(struct ids *ids)
+{
+    buf_release(&ids->lines);
+    buf_release(&ids->scopes);
+}
+
+/* Returns the sink that a scope names, in out; or NULL. Only the configuration confirms a guess. */
+static const char *sink_of_scope(const struct conf *conf, const char *scope,
+                                 char out[CONF_ENDPOINT_MAX + 1])
+{
+    for (size_t len;; scope += len + 1) {
+        len = strcspn(scope, " \n");
+        snprintf(out, CONF_ENDPOINT_MAX + 1, "%.*s", (int)len, scope);
+        if (scope[len] != ' ')
+            return strcmp(out, SCOPE_ANY) != 0 ? out : NULL;
+        if (conf_sink(conf, out) != NULL)
+            return out;
+    }
+}
+
+/* Returns whether the id of the line is a forward's. A forward has only one sink. */
+static bool is_forward(const char *line)
+{
+    char id[IDS_FORWARD_MAX], event[IDS_FORWARD_MAX];
+
+    snprintf(id, sizeof(id), "%.*s", (int)strcspn(line, "\n"), line);
+    return ids_event_of_forward(id, event, sizeof(event));
+}
+
+/* Removes the ids whose rows name another sink. */
+static void keep_sink(const struct conf *conf, const char *sink, struct ids *ids)
+{
+    const char *scope = ids->scopes.data, *next;
+    char name[CONF_ENDPOINT_MAX + 1], *to = ids->lines.data;
+
+    for (const char *id = ids->lines.data; *id != '\0'; id = next, scope = next_line(scope)) {
+        const char *own = sink_of_scope(conf, scope, name);
+
+        next = next_line(id);
+        if (own == NULL || tenant_same_section(own, sink))
+            to = (char *)memmove(to, id, (size_t)(next - id)) + (next - id);
+    }
+    to -= to > ids->lines.data && to[-1] == '\n';
+    *to = '\0';
+    ids->lines.len = (size_t)(to - ids->lines.data);
+}
+
+enum status ids_choose_sink(const struct conf *conf, struct ids *ids, const char **sink)
+{
+    const char *scope = ids->scopes.data;
+    char name[CONF_ENDPOINT_MAX + 1];
+    bool mixed = false;
+
+    if (ids->scoped && *sink != NULL)
+        keep_sink(conf, *sink, ids);
+    if (!ids->scoped || *sink != NULL)
+        return ST_OK;
+    for (const char *id = ids->lines.data; *id != '\0'; id = next_line(id)) {
+        const char *own = is_forward(id) ? NULL : sink_of_scope(conf, scope, name);
+
+        if (own != NULL && *sink == NULL)
+            *sink = strcpy(ids->sink, own);
+        mixed |= own == NULL || strcmp(own, *sink) != 0;
+        scope = next_line(scope);
+    }
+    if (mixed && *sink != NULL)
+        return cmd_fail(ST_USAGE, "only some rows are for the sink %s: select one sink with --sink",
+                        *sink);
+    return ST_OK;
 }
 
 enum status ids_none(const struct command *c, const struct description *d, const char *noun,

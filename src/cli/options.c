@@ -24,14 +24,16 @@ static const struct {
                {"since", "TIME", "start time: 2h, 30d, yesterday, 2026-12-01, 17:05", CMD_MOMENT}},
     [UNTIL] = {CMD_PERIOD, {"until", "TIME", "end time (exclusive)", CMD_MOMENT}},
     [CONFIG] = {CMD_CONFIG | CMD_CONF | CMD_URL | CMD_DB,
-                {"config", "FILE", "configuration file to read"}},
+                {"config", "FILE", "configuration file to read", .harmless = true}},
     [DATABASE] = {CMD_URL,
-                  {"database", "URL", "connection string (default: from the configuration)"}},
+                  {"database", "URL", "connection string (default: from the configuration)",
+                   .harmless = true}},
     [LIMIT] = {CMD_PAGES,
                {"limit", "N", "rows per page", CMD_NUMBER, "50", 1, 10000, .letter = 'n'}},
     [PAGE] = {CMD_PAGES, {"page", "N", "page number", CMD_NUMBER, "1", 1, 100000}},
-    [JSON] = {CMD_JSON, {"json", NULL, "print a JSON array"}},
-    [YES] = {CMD_YES, {"yes", NULL, "do not ask for confirmation", .letter = 'y'}},
+    [JSON] = {CMD_JSON, {"json", NULL, "print a JSON array", .harmless = true}},
+    [YES] = {CMD_YES,
+             {"yes", NULL, "do not ask for confirmation", .letter = 'y', .harmless = true}},
     [DRY_RUN] = {CMD_DRY, {"dry-run", NULL, "show what would change, and change nothing"}},
 };
 
@@ -66,6 +68,11 @@ const struct cmd *cmd_find_verb(const struct cmd *cmd, const char *verb)
             return sub;
     }
     return cmd;
+}
+
+bool cmd_may_ignore(const struct cmd *cmd, const struct cmd_option *o)
+{
+    return o->harmless || (cmd->needs & (CMD_ACTION | CMD_DRY)) == 0;
 }
 
 const char *cmd_option_name(const struct cmd_option *o)
@@ -164,7 +171,10 @@ static enum status read_value(struct command *c, const struct cmd_option *o, con
         return read_words(c, o, value);
     }
     if (o->kind == CMD_MOMENT && !moment_read(text, clock_wall(), number))
-        return cmd_fail(ST_USAGE, "%s needs a time such as " MOMENT_EXAMPLES, option);
+        return cmd_fail(ST_USAGE,
+                        "%s needs a time such as " MOMENT_EXAMPLES
+                        "; if the clock showed it twice, add an offset such as +01:00",
+                        option);
     if (o->kind == CMD_NUMBER)
         status = cmd_number(text, option, o->low, o->high, &read);
     else if ((o->kind == CMD_TIME || o->kind == CMD_SECONDS) && !conf_time(text, &read))

@@ -1,6 +1,7 @@
-/* Splits a command line into subcommand, options and arguments, warns about options that have no
- * effect, and finds out whether the configuration is a directory of sites. Options may precede the
- * verb, so the line is first read with the options of the command and all its subcommands. */
+/* Splits a command line into subcommand, options and arguments, reports or refuses options that
+ * have no effect, and finds out whether the configuration is a directory of sites. Options may
+ * precede the verb, so the line is first read with the options of the command and all its
+ * subcommands. */
 #include "cli/as_user.h"
 #include "cli/names.h"
 #include "cli/serving.h"
@@ -24,7 +25,6 @@ static const struct combination {
     {"sign send selftest trigger check-route", "endpoint config", .with = "secret",
      .without = "print"},
     {"trigger", "url secret endpoint config", .with = "print"},
-    {"retry", "ignored", .with = "processed"},
     {"retry", "config", .with = "database", .without = "ignored"},
 };
 
@@ -156,6 +156,7 @@ static enum status find_directory(struct command *c)
 struct line {
     const struct cmd_option *options[CMD_ALL];
     const char *values[CMD_ALL];
+    bool overridden[CMD_ALL]; /* a later value has replaced a different one */
     struct cmd_values repeated;
     int count;
     bool help;
@@ -300,9 +301,40 @@ static enum status set_value(struct line *line, int place, const char *value)
     if (o->repeatable)
         line->repeated.of[line->repeated.count++] = value;
     else if (line->values[place] != NULL && strcmp(line->values[place], value) != 0)
-        cmd_warn("--%s is given more than once: only the last value is used", cmd_option_name(o));
+        line->overridden[place] = true;
     line->values[place] = value;
     return ST_OK;
+}
+
+/* Returns whether a word consists of the command's short options, as -y and -yn5 do. */
+static bool is_short_options(const struct line *line, const char *word)
+{
+    if (word[0] != '-' || word[1] == '\0')
+        return false;
+    for (word++; *word != '\0'; word++) {
+        int place = place_of(*word, line->options);
+
+        if (place < 0)
+            return false;
+        if (place < CMD_ALL && line->options[place]->arg != NULL)
+            return word[1 + strspn(word + 1, "0123456789")] == '\0';
+    }
+    return true;
+}
+
+/* Returns whether the word after the option o is another option, and not its value. That happens
+ * with an empty variable: --note $REASON --dry-run. An unknown name counts too, since it may be
+ * abbreviated or misspelled, unless the value is itself a list of options. */
+static bool is_option(const struct line *line, const struct cmd_option *o, const char *word)
+{
+    const size_t dashes = strspn(word, "-"), len = strcspn(word, "=");
+
+    if (dashes == 0 || dashes > 2 || dashes == len)
+        return false;
+    if (find_option(line->options, word + dashes) >= 0 || is_short_options(line, word))
+        return true;
+    return dashes == 2 && strspn(word, "-abcdefghijklmnopqrstuvwxyz") == len &&
+           strcmp(o->arg, "OPTIONS") != 0;
 }
 
 /* Reads the options, and leaves the arguments from argv[optind] on. */
@@ -330,12 +362,33 @@ static enum status read_line(const struct cmd *cmd, int argc, char **argv, struc
         if (place < 0)
             return cmd_fail(ST_USAGE, "%s %s: see hookonce %s --help", word,
                             got == ':' ? "needs a value" : "is not a valid option", cmd->name);
+        if (optarg == argv[optind - 1] && is_option(line, line->options[place], optarg))
+            return cmd_fail(ST_USAGE,
+                            "%s needs a value, but the option %.*s follows: if that is the value, "
+                            "write --%s=VALUE",
+                            word, (int)strcspn(optarg, "="), optarg,
+                            cmd_option_name(line->options[place]));
         if (set_value(line, place, optarg != NULL ? optarg : "") != ST_OK)
             return ST_USAGE;
     }
 }
 
-/* Gives the command its own options, and warns about those of the other verbs. */
+/* Reports the options that have several values, of which only the last one can be used. */
+static enum status check_overridden(const struct line *line, const struct command *c)
+{
+    for (int i = 0; i < line->count; i++) {
+        const char *name = cmd_option_name(line->options[i]);
+
+        if (!line->overridden[i])
+            continue;
+        if (!line->help && !cmd_may_ignore(c->cmd, line->options[i]))
+            return cmd_fail(ST_USAGE, "--%s is given more than once: nothing was changed", name);
+        cmd_warn("--%s is given more than once: only the last value is used", name);
+    }
+    return ST_OK;
+}
+
+/* Gives the command its own options, and reports those of the other verbs. */
 static enum status assign_values(const struct line *line, struct command *c)
 {
     const struct cmd_option *options[CMD_ALL];
@@ -347,8 +400,9 @@ static enum status assign_values(const struct line *line, struct command *c)
 
         if (line->values[i] == NULL)
             continue;
-        if (place < 0 && c->cmd->subcommands == NULL && strcmp(name, "dry-run") == 0)
-            return cmd_fail(ST_USAGE, "%s has no --dry-run: nothing was changed", c->cmd->name);
+        if (place < 0 && !cmd_may_ignore(c->cmd, line->options[i]))
+            return cmd_fail(ST_USAGE, "%s%s has no --%s: nothing was changed", c->cmd->name,
+                            c->cmd->subcommands != NULL ? " without a subcommand" : "", name);
         if (place < 0) {
             cmd_warn("--%s is ignored by hookonce %s", name, c->cmd->name);
             continue;
@@ -425,6 +479,8 @@ enum status cmd_parse(const struct cmd *cmd, int argc, char **argv, struct comma
         c->args++;
         c->count--;
     }
+    if (check_overridden(&line, c) != ST_OK)
+        return ST_USAGE;
     c->helped = line.help;
     if (c->helped) {
         cmd_help(c->cmd);

@@ -112,6 +112,9 @@ void view_print_table(const struct view *view, const struct db_rows *rows)
             .yields = text_has_word("endpoint aggregate att deliveries age", c->title),
             .own_line = c->kind == VIEW_LINE,
         };
+        /* A row that is piped to an action takes its endpoint along. */
+        if (strcmp(c->title, "endpoint") == 0 && isatty(STDOUT_FILENO) == 0)
+            columns[count] = (struct text_column){.title = c->title};
         shown.place[count++] = i;
     }
     text_table(stdout, columns, count, &cells, text_width(stdout));
@@ -121,6 +124,8 @@ void view_print(const struct command *c, const struct view *view, const struct d
 {
     if (c->json)
         view_print_json(view, rows);
+    else if (db_rows_count(rows) == 0 && c->offset > 0)
+        printf("no rows on page %d: try an earlier page\n", c->offset / c->limit + 1);
     else if (db_rows_count(rows) == 0)
         puts(view->none);
     else

@@ -9,22 +9,24 @@ enum { CONNECT_MS = 10000 };
 
 enum { WARN_AGE, CRIT_AGE, WARN_SILENT, PRINT };
 static const struct cmd_option run_options[] = {
-    [WARN_AGE] = {"warn-age", "TIME", "warn if work is overdue by TIME", CMD_SECONDS, "5m"},
-    [CRIT_AGE] = {"crit-age", "TIME", "critical if work is overdue by TIME", CMD_SECONDS, "30m"},
+    [WARN_AGE] = {"warn-age", "TIME", "warn if work is overdue by TIME", CMD_SECONDS, "5m",
+                  .harmless = true},
+    [CRIT_AGE] = {"crit-age", "TIME", "critical if work is overdue by TIME", CMD_SECONDS, "30m",
+                  .harmless = true},
     [WARN_SILENT] = {"warn-silent", "TIME", "warn after TIME without events (default: by baseline)",
-                     CMD_SECONDS},
-    [PRINT] = {"print", NULL, "also print the alerts, for cron to mail"},
+                     CMD_SECONDS, .harmless = true},
+    [PRINT] = {"print", NULL, "also print the alerts, for cron to mail", .harmless = true},
     {0},
 };
 
 enum { NOTE, FOR };
 static const struct cmd_option snooze_options[] = {
-    [NOTE] = {"note", "TEXT", "the reason, for the audit log"},
+    [NOTE] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},
     [FOR] = {"for", "TIME", "duration of the snooze", CMD_SECONDS, "1d"},
     {0},
 };
 static const struct cmd_option unsnooze_options[] = {
-    [NOTE] = {"note", "TEXT", "the reason, for the audit log"},
+    [NOTE] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},
     {0},
 };
 
@@ -239,14 +241,14 @@ static const struct cmd cmd_run = {
     .summary = "send alerts for findings that opened or cleared",
     .text = "Run it every minute. Without --print, it prints only its own failures.",
     .options = run_options,
-    .needs = CMD_CONFIG,
+    .needs = CMD_CONFIG | CMD_ACTION,
     .run = run_alerts,
 };
 
 static const struct cmd cmd_test = {
     .name = "alerts test",
     .summary = "send a test alert to every channel",
-    .needs = CMD_CONFIG,
+    .needs = CMD_CONFIG | CMD_ACTION,
     .run = test_alerts,
 };
 
@@ -255,7 +257,7 @@ static const struct cmd cmd_snooze = {
     .args = "CODE|all [SUBJECT]",
     .summary = "suspend alerts for a finding",
     .options = snooze_options,
-    .needs = CMD_CONFIG,
+    .needs = CMD_CONFIG | CMD_ACTION,
     .check = check_finding,
     .run = start_snooze,
 };
@@ -265,7 +267,7 @@ static const struct cmd cmd_unsnooze = {
     .args = "CODE|all [SUBJECT]",
     .summary = "end a snooze",
     .options = unsnooze_options,
-    .needs = CMD_CONFIG,
+    .needs = CMD_CONFIG | CMD_ACTION,
     .check = check_finding,
     .run = end_snooze,
 };

@@ -2,9 +2,27 @@
 
 #include "cli/ids.h"
 #include "cli/names.h"
+#include "common/text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
+
+enum status change_events_check_states(const struct command *c, const char *alone)
+{
+    const char *states = c->value[STATE];
+    char state[STATES_MAX];
+
+    if (states == NULL || strchr(states, ' ') == NULL)
+        return ST_OK;
+    for (; *states != '\0'; states += strspn(states, " ")) {
+        states += snprintf(state, sizeof(state), "%.*s", (int)strcspn(states, " "), states);
+        if (text_has_word(alone, state))
+            return cmd_fail(ST_USAGE, "select %s events and other events in separate commands",
+                            state);
+    }
+    return ST_OK;
+}
 
 static enum status confirm_and_apply(struct command *c, const struct events_change *change,
                                      const struct description *d, const char *hint)
@@ -25,7 +43,7 @@ static enum status confirm_and_apply(struct command *c, const struct events_chan
     status = events_apply(c->db, change, cmd_actor(c, c->value[NOTE]), &changed);
     if (status != ST_OK)
         return status;
-    printf("%" PRId64 " %s\n", changed, words->done);
+    printf("%" PRId64 " %s%s\n", changed, words->done, d->scope);
     if (changed < count)
         cmd_warn("%" PRId64 " not updated: changed concurrently", count - changed);
     return ST_OK;
@@ -34,7 +52,8 @@ static enum status confirm_and_apply(struct command *c, const struct events_chan
 enum status change_events(struct command *c, enum events_action action, const char *hint)
 {
     struct description d = {0};
-    struct buf ids;
+    struct db_rows *rows = NULL;
+    struct ids ids;
     enum status status = ids_read(c, IDS_EVENTS, &ids);
     struct events_change change = {
         .action = action,
@@ -43,13 +62,17 @@ enum status change_events(struct command *c, enum events_action action, const ch
                    .type = c->value[TYPE],
                    .state = c->value[STATE],
                    .cause = c->value[CAUSE],
-                   .ids = ids.data,
+                   .ids = ids.lines.data,
                    .ids_piped = c->piped,
                    .since = c->since * EVENTS_SECOND,
                    .until = c->until * EVENTS_SECOND},
     };
 
     (void)names_warn_endpoint(c, c->value[ENDPOINT]);
+    if (status == ST_OK && ids.scoped)
+        status = selection_resolve_scopes(c->db, ids.lines.data, ids.scopes.data, &rows);
+    if (status == ST_OK && ids.scoped)
+        change.rows = db_value(rows, 0, DB_ONLY_COLUMN);
     if (status == ST_OK)
         status = events_select(c->db, c->conf, &change);
     if (status == ST_OK)
@@ -58,6 +81,7 @@ enum status change_events(struct command *c, enum events_action action, const ch
     if (status == ST_OK)
         status = confirm_and_apply(c, &change, &d, hint);
     events_release(&change);
-    buf_release(&ids);
+    db_rows_free(rows);
+    ids_release(&ids);
     return status;
 }

@@ -43,7 +43,7 @@ static const struct cmd_option options[] = {
     [ENDPOINT] = {"endpoint", "NAME", "only matches of this endpoint"},
     [FIELD] = {"field", "FIELDS", "only matches in these fields, separated by commas"},
     [UNPROCESSED] = {"unprocessed", NULL, "also discard unprocessed events and unsent messages"},
-    [NOTE] = {"note", "TEXT", "the reason, for the audit log"},
+    [NOTE] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},
     {0},
 };
 

@@ -11,7 +11,7 @@
 
 enum { REASON, SKIP };
 static const struct cmd_option options[] = {
-    [REASON] = {"note", "TEXT", "the reason, for the audit log"},
+    [REASON] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},
     [SKIP] = {"skip", NULL, "send nothing, and record the events as skipped"},
     {0},
 };
@@ -120,7 +120,7 @@ static const struct cmd cmd_forward_retry = {
             "--since. A forward that is gone or throttled is tried again; a paused one stays\n"
             "paused.",
     .options = retry_options,
-    .needs = CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,
+    .needs = CMD_CONFIG | CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,
     .seconds = 300,
     .check = outbox_retry_check,
     .run = outbox_retry,
@@ -169,7 +169,8 @@ const struct cmd cmd_forward = {
     .summary = "backfill, list, retry, skip, pause or resume forwards",
     .text = "With a NAME, queues the stored events since --since that match that forward's\n"
             "filters and were never sent to it, oldest first. Asks for confirmation. Safe to\n"
-            "interrupt and rerun. forward = URL has the name of its endpoint.",
+            "interrupt and rerun. forward = URL has the name of its endpoint. The filters of\n"
+            "the subcommands, such as --type, cannot be used with a NAME.",
     .options = options,
     .subcommands = forward_verbs,
     .needs = CMD_CONF | CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,

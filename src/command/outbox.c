@@ -26,8 +26,6 @@ static const struct cmd_option retry_options[] = {
 static const struct cmd_option skip_options[] = {
     FILTER_OPTIONS("all unsent"), OUTBOX_ACTION_OPTIONS("messages"), {0}};
 
-enum { ID_MAX = 2048 }; /* bytes; more than any forward's id has */
-
 struct terms {
     const char *command;
     const char *sink, *item; /* what is paused, and what is retried */
@@ -101,7 +99,7 @@ static enum status confirm_and_change(struct command *c, enum message_action act
     const char *item = terms_of(c)->item;
     bool by_state =
         action == MESSAGES_SKIP ? c->value[OUTBOX_STATE] != NULL : filter->states != NULL;
-    char event[ID_MAX];
+    char event[IDS_FORWARD_MAX];
     int64_t changed;
     enum status status;
 
@@ -120,35 +118,75 @@ static enum status confirm_and_change(struct command *c, enum message_action act
         return status;
     status = messages_change(c->db, action, filter, d->selection,
                              cmd_actor(c, c->value[OUTBOX_NOTE]), &changed);
-    if (status == ST_OK)
-        printf("%" PRId64 " %s\n", changed, d->words->done);
-    return status;
+    if (status != ST_OK)
+        return status;
+    printf("%" PRId64 " %s%s\n", changed, d->words->done, d->scope);
+    if (changed < d->selection->count)
+        cmd_warn("%" PRId64 " not updated: changed concurrently", d->selection->count - changed);
+    return ST_OK;
 }
 
-static enum status run_action(struct command *c, enum message_action action)
+/* Only the configuration says which messages a sink takes, so a retry for one sink needs it. */
+static enum status check_sink(struct command *c, enum message_action action)
+{
+    const char *sink = c->value[OUTBOX_SINK];
+    enum status status = ST_OK;
+
+    if (action == MESSAGES_SKIP) {
+        (void)warn_unknown_sink(c, sink);
+        return ST_OK;
+    }
+    if (sink == NULL && c->conf == NULL)
+        cmd_ignored(c, "config", "with --database");
+    if (sink != NULL && c->conf == NULL && c->config != NULL)
+        status = cmd_conf(c->config, CONF_NO_SECRETS, &c->conf);
+    if (status != ST_OK || sink == NULL || conf_sink(c->conf, sink) != NULL)
+        return status;
+    if (c->conf == NULL)
+        return cmd_fail(ST_USAGE, "with --database, give --config too: it defines the %s %s",
+                        terms_of(c)->sink, sink);
+    return names_fail(ST_USAGE, terms_of(c)->kind, c->conf, sink);
+}
+
+static enum status change_messages(struct command *c, enum message_action action, const char *ids)
 {
     struct message_filter filter = read_action_filter(c);
     struct description d = {.of_forwards = filter.only_forwards};
     struct selection selection = {0};
-    struct buf ids;
-    enum status status = ids_read(c, IDS_MESSAGES, &ids);
+    enum status status;
 
-    filter.ids = ids.data;
+    filter.ids = ids;
     filter.ids_piped = c->piped;
     if (action == MESSAGES_RETRY && c->aliased &&
         (c->count > 0 || (filter.sink != NULL && c->period != NULL)) && filter.states == NULL)
         filter.states = filter.sink != NULL ? MESSAGE_STATES_RESENT_TO_SINK : MESSAGE_STATES_RESENT;
     if (action == MESSAGES_SKIP && filter.ids != NULL && filter.states == NULL)
         filter.states = MESSAGE_STATES_UNSENT " ignored";
-    if (status == ST_OK)
-        status = messages_select(c->db, action, &filter, &selection);
+    status = messages_select(c->db, action, &filter, &selection);
     if (status == ST_OK)
         status = describe_messages(c->db, action, &filter, &selection, &d);
     cmd_notes(&d);
     if (status == ST_OK)
         status = confirm_and_change(c, action, &filter, &d);
     selection_release(&selection);
-    buf_release(&ids);
+    return status;
+}
+
+/* The sink that piped rows name counts as if it were given with --sink. */
+static enum status run_action(struct command *c, enum message_action action)
+{
+    const char *given = c->value[OUTBOX_SINK];
+    struct ids ids;
+    enum status status = ids_read(c, IDS_MESSAGES, &ids);
+
+    if (status == ST_OK && !terms_of(c)->only_forwards)
+        status = ids_choose_sink(c->conf, &ids, &c->value[OUTBOX_SINK]);
+    if (status == ST_OK)
+        status = check_sink(c, action);
+    if (status == ST_OK)
+        status = change_messages(c, action, ids.lines.data);
+    c->value[OUTBOX_SINK] = given;
+    ids_release(&ids);
     return status;
 }
 
@@ -170,13 +208,6 @@ enum status outbox_retry_check(struct command *c)
 
 enum status outbox_retry(struct command *c)
 {
-    const char *sink = c->value[OUTBOX_SINK];
-
-    if (sink != NULL && c->conf == NULL)
-        return cmd_fail(ST_USAGE, "the configuration has no %s %s: check the name and --config",
-                        terms_of(c)->sink, sink);
-    if (sink != NULL && conf_sink(c->conf, sink) == NULL)
-        return names_fail(ST_USAGE, terms_of(c)->kind, c->conf, sink);
     return run_action(c, MESSAGES_RETRY);
 }
 
@@ -191,7 +222,7 @@ static const struct cmd cmd_outbox_retry = {
             "Redacted messages and superseded forwards are never sent again. If their\n"
             "sinks are gone or throttled, those are tried again; paused sinks stay paused.",
     .options = retry_options,
-    .needs = CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,
+    .needs = CMD_CONFIG | CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,
     .seconds = 300,
     .check = outbox_retry_check,
     .run = outbox_retry,
@@ -211,7 +242,6 @@ enum status outbox_skip_check(struct command *c)
 
 enum status outbox_skip(struct command *c)
 {
-    (void)warn_unknown_sink(c, c->value[OUTBOX_SINK]);
     return run_action(c, MESSAGES_SKIP);
 }
 
@@ -233,10 +263,13 @@ static const struct cmd cmd_outbox_skip = {
 enum status outbox_list(struct command *c)
 {
     const struct message_filter filter = read_filter(c, c->limit, c->offset);
-    const struct view *view = filter.only_forwards ? &messages_forwards_view : &messages_view;
+    const struct view *view = filter.sink != NULL ? &messages_sink_view : &messages_view;
     struct db_rows *rows = NULL;
-    enum status status = messages_list(c->db, &filter, view, &rows);
+    enum status status;
 
+    if (filter.only_forwards)
+        view = &messages_forwards_view;
+    status = messages_list(c->db, &filter, view, &rows);
     (void)warn_unknown_sink(c, filter.sink);
     if (status == ST_OK)
         view_print(c, view, rows);
@@ -287,7 +320,7 @@ static const struct cmd cmd_outbox_show = {
 
 enum { SINK_NOTE };
 const struct cmd_option outbox_hold_options[] = {
-    [SINK_NOTE] = {"note", "TEXT", "the reason, for the audit log"},
+    [SINK_NOTE] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},
     {0},
 };
 

@@ -31,7 +31,7 @@ enum {
     [OUTBOX_SINK] = {sink, "NAME", sink_help},                                                     \
     [OUTBOX_CAUSE] = {"cause", "CAUSE", CAUSE_HELP, .exact = (exact_cause)}
 #define OUTBOX_ACTION_OPTIONS(items)                                                               \
-    [OUTBOX_NOTE] = {"note", "TEXT", "the reason, for the audit log"},                             \
+    [OUTBOX_NOTE] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},           \
     [OUTBOX_LIMIT] = {"limit", "N", "only the N oldest " items " (default: all)", CMD_NUMBER,      \
                       .low = 1, .high = INT_MAX, .letter = 'n'},                                   \
     [OUTBOX_PAGE] = {"page", "N", "only this page of --limit " items, CMD_NUMBER, .low = 1,        \

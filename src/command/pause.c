@@ -14,12 +14,13 @@ enum { PAUSE_SECONDS = 600 };
 
 enum { REASON, TIME };
 static const struct cmd_option pause_options[] = {
-    [REASON] = {"note", "TEXT", "the reason, for status and the audit log"},
-    [TIME] = {"wait", "TIME", "how long to wait for running work", CMD_TIME, "1m"},
+    [REASON] = {"note", "TEXT", "the reason, for status and the audit log", .harmless = true},
+    [TIME] = {"wait", "TIME", "how long to wait for running work", CMD_TIME, "1m",
+              .harmless = true},
     {0},
 };
 static const struct cmd_option resume_options[] = {
-    [REASON] = {"note", "TEXT", "the reason, for the audit log"},
+    [REASON] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},
     [TIME] = {"max-time", "TIME", "then leave the rest to workers (default: no limit)", CMD_TIME},
     {0},
 };

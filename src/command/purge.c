@@ -30,7 +30,8 @@ static const struct cmd_option options[] = {
                       CMD_TIME},
     [KEEP_RESPONSES] = {"answers", "TIME", "retention of response counts (default: keep_responses)",
                         CMD_TIME, .newer = "responses"},
-    [BLOCKS] = {"blocks", "N", "table blocks per transaction", CMD_NUMBER, "64", 1, 100000},
+    [BLOCKS] = {"blocks", "N", "table blocks per transaction", CMD_NUMBER, "64", 1, 100000,
+                .harmless = true},
     [FORCE] = {"force", NULL, "allow --keys below the 30d redelivery window"},
     {0},
 };

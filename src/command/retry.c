@@ -12,7 +12,7 @@ static const struct cmd_option options[] = {
     [STATE] = {"state", "STATE", "only these states (default: retrying, dead-lettered)", CMD_WORD,
                .words = RECEIPT_STATES},
     [CAUSE] = {"cause", "CAUSE", CAUSE_HELP},
-    [NOTE] = {"note", "TEXT", "the reason, for the audit log"},
+    [NOTE] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},
     [HANDLER_ONLY] = {"handler-only", NULL, "leave the events' forwards unchanged"},
     [IGNORED] = {"ignored", NULL, "retry events that had no handler or were filtered out"},
     [PROCESSED] = {"processed", NULL, "replay processed events; handlers must be idempotent"},
@@ -49,12 +49,11 @@ static enum status retry_check(struct command *c)
 {
     const char *done = done_state(c);
 
+    if (c->value[PROCESSED] != NULL && c->value[IGNORED] != NULL)
+        return cmd_fail(ST_USAGE, "--ignored conflicts with --processed: use separate commands");
     if (done != NULL && c->value[STATE] != NULL && strcmp(done, c->value[STATE]) != 0)
         return cmd_fail(ST_USAGE, "--%s conflicts with --state: remove one of them", done);
-    if (c->aliased && c->value[STATE] != NULL && strchr(c->value[STATE], ' ') != NULL &&
-        text_has_word(c->value[STATE], "processed"))
-        return cmd_fail(ST_USAGE, "replay processed events and failed events in separate commands");
-    return ST_OK;
+    return change_events_check_states(c, "processed ignored paused");
 }
 
 /* Under the name replay, processed events need no --processed if selected by id or by state. */

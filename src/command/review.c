@@ -11,7 +11,7 @@ enum { ENDPOINT, REASON, RESOLVED };
 static const struct cmd_option options[] = {
     [ENDPOINT] = {"endpoint", "NAME", "only this endpoint"},
     [REASON] = {"reason", "WORD", "only this reason"},
-    [RESOLVED] = {"resolved", NULL, "list resolved reviews, newest first"},
+    [RESOLVED] = {"resolved", NULL, "list resolved reviews, newest first", .harmless = true},
     {0},
 };
 
@@ -50,7 +50,7 @@ static enum status list_run(struct command *c)
 
 enum { NOTE };
 static const struct cmd_option resolve_options[] = {
-    [NOTE] = {"note", "TEXT", "how it was resolved (required)"},
+    [NOTE] = {"note", "TEXT", "how it was resolved (required)", .harmless = true},
     {0},
 };
 
@@ -91,14 +91,14 @@ static const struct cmd review_resolve = {
     .args = "ID",
     .summary = "mark a review as resolved",
     .options = resolve_options,
-    .needs = CMD_URL | CMD_DB,
+    .needs = CMD_URL | CMD_DB | CMD_ACTION,
     .seconds = 30,
     .check = resolve_check,
     .run = resolve_run,
 };
 
 static const struct cmd_option replay_options[] = {
-    [NOTE] = {"note", "TEXT", "the reason, for the audit log"},
+    [NOTE] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},
     {0},
 };
 
@@ -133,7 +133,7 @@ static const struct cmd review_replay = {
     .args = "ID",
     .summary = "apply a forward again that was marked despite an error",
     .options = replay_options,
-    .needs = CMD_URL | CMD_DB,
+    .needs = CMD_URL | CMD_DB | CMD_ACTION,
     .seconds = 30,
     .check = replay_check,
     .run = replay_run,

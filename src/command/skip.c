@@ -8,7 +8,7 @@ static const struct cmd_option options[] = {
     [STATE] = {"state", "STATE", "only these states (default: retrying, dead-lettered)", CMD_WORD,
                .words = STATE_RETRYING ", " STATE_DEAD ", paused, ignored"},
     [CAUSE] = {"cause", "CAUSE", CAUSE_HELP},
-    [NOTE] = {"note", "TEXT", "the reason, for the audit log (required)"},
+    [NOTE] = {"note", "TEXT", "the reason, for the audit log (required)", .harmless = true},
     [HANDLER_ONLY] = {"handler-only", NULL, "leave the events' forwards unchanged"},
     {0},
 };
@@ -23,7 +23,7 @@ static enum status skip_check(struct command *c)
         return cmd_fail(ST_USAGE, "skip needs event ids or a filter option");
     if (c->value[NOTE] == NULL || c->value[NOTE][0] == '\0')
         return cmd_fail(ST_USAGE, "skip needs --note TEXT: the reason, for the audit log");
-    return ST_OK;
+    return change_events_check_states(c, "ignored");
 }
 
 static enum status skip(struct command *c)

@@ -137,7 +137,7 @@ static enum status variant_apply(struct command *c, int64_t id, bool force, cons
 enum { ENDPOINT, ALL };
 static const struct cmd_option options[] = {
     [ENDPOINT] = {"endpoint", "NAME", "only this endpoint"},
-    [ALL] = {"all", NULL, "include variants that need no review"},
+    [ALL] = {"all", NULL, "include variants that need no review", .harmless = true},
     {0},
 };
 
@@ -161,7 +161,7 @@ static enum status list_run(struct command *c)
 enum { FORCE, NOTE };
 static const struct cmd_option apply_options[] = {
     [FORCE] = {"force", NULL, "apply even a redelivery or an unreadable body"},
-    [NOTE] = {"note", "TEXT", "the reason, for the audit log"},
+    [NOTE] = {"note", "TEXT", "the reason, for the audit log", .harmless = true},
     {0},
 };
 

@@ -95,6 +95,10 @@ MUTANTS = {
     12: (
         ("an action takes rows that were not counted", [("src/admin/events_change.sql", "(:receipt_qualifies AND (", "(:receipt_qualifies OR (")],
          ["cli/test_actions.py::Confirmation::test_only_counted_events"]),
+        ("skipping a dead letter discards it for other sinks", [("src/admin/messages.sql", "WHERE taken AND NOT whole", "WHERE false")],
+         ["cli/test_scope.py::Sinks::test_a_filter_takes_only_the_sinks_that_it_matches"]),
+        ("skip --state ignored takes delivered events", [("src/admin/events_change.sql", "AND f.state <> 'ignored' LIMIT", "AND false LIMIT")],
+         ["forward/test_state_table.py::Table::test_skip_takes_the_ignored_events_that_the_list_shows"]),
         ("retry disregards livemode and account", [("src/admin/events_change.c", "&event) == NULL;", "&event) == NULL || true;")],
          ["cli/test_actions.py::Retry::test_current_filters"]),
     ),

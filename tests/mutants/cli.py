@@ -20,5 +20,11 @@ MUTANTS = {
     ),
     12: (
         ("--yes overrides --dry-run", [("src/cli/cmd.c", "return !c->dry_run;", "return c->yes;")], ["cli/test_dry_run.py::DryRun::test_database_unchanged"]),
+        ("an action ignores a limiting option", [("src/cli/options.c", "return o->harmless ||", "return true || o->harmless ||")],
+         ["cli/test_actions.py::Options::test_a_limit_is_never_ignored"]),
+        ("--dry-run is taken as a note", [("src/cli/parse.c", "if (optarg == argv[optind - 1] &&", "if (false && optarg == argv[optind - 1] &&")],
+         ["cli/test_actions.py::Options::test_an_option_is_no_value"]),
+        ("a piped row loses its endpoint", [("src/cli/ids.c", "ids->scoped |= strspn", "ids->scoped &= strspn")],
+         ["cli/test_scope.py::Endpoints::test_piped_rows", "cli/test_scope.py::Sinks::test_piped_rows"]),
     ),
 }

@@ -41,6 +41,8 @@ static enum status choose_target(struct conf *conf, const struct stored_options 
 
     if (status != ST_OK)
         return status;
+    if (o->url != NULL && o->url[0] == '\0')
+        return cmd_fail(ST_USAGE, "--url is empty");
     if (o->url != NULL)
         target->policy.url = o->url;
     if (o->endpoint != NULL &&
@@ -49,8 +51,8 @@ static enum status choose_target(struct conf *conf, const struct stored_options 
         if (target->forwarded == NULL)
             return names_fail(ST_USAGE, NAMES_ENDPOINT, conf, o->endpoint);
     } else if (o->endpoint != NULL) {
-        cmd_warn("--endpoint is ignored: forward %s belongs to endpoint %s", o->sink,
-                 target->forwarded->name);
+        return cmd_fail(ST_USAGE, "forward %s belongs to endpoint %s, not to %s", o->sink,
+                        target->forwarded->name, o->endpoint);
     }
     return target->forwarded != NULL ? signer_check(target->forwarded) : ST_OK;
 }

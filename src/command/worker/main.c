@@ -59,6 +59,8 @@ static enum status read_policy(const struct command *c, struct job *job)
 
     if (job->works && (lease < 1 || n[TIMEOUT] < 1 || n[TIMEOUT] >= n[LEASE]))
         return cmd_fail(ST_USAGE, "--lease must be at least 1s and longer than --timeout");
+    if (job->works && n[LEASE] > INT32_MAX) /* the worker counts it in milliseconds */
+        return cmd_fail(ST_USAGE, "--lease must be at most 24d");
     if (lease < 1)
         return cmd_fail(ST_USAGE, "--lease must be at least 1s");
     if (n[IDLE_POLL] > CONF_IDLE_POLL_MAX_MS)

@@ -4,8 +4,10 @@ import json
 import os
 import pty
 import subprocess
+import tempfile
 
 import hook
+import simulated_time
 from action_case import ActionCase
 from cli_case import NO_WORKER
 
@@ -34,6 +36,25 @@ class Confirmation(ActionCase):
                 self.db.sql("UPDATE webhook_inbox SET processed_at = now(), outcome = 'processed' WHERE event_id = 'finished'")
             self.assertEqual(self.db.sql("SELECT state FROM hookonce_receipts ORDER BY event_id"), [(state,), ("processed",), ("resting",)])
 
+    def test_a_message_that_is_delivered_meanwhile(self):
+        """replay resends delivered messages, but this one was shown as a dead letter."""
+        self.dead_messages("late", "dead")
+        with self.prompt(2, "outbox", "replay", "late", "dead"):
+            self.cli("outbox", "retry", "late", "--yes")
+            self.cli("dispatch", "--drain")
+        self.assertEqual(self.db.sql("SELECT idempotency_key FROM outbox WHERE published_at IS NULL"), [("dead",)])
+
+    @hook.long
+    def test_a_slow_answer(self):
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        clock = simulated_time.Clock(directory.name)
+        self.env.update(clock.env)
+        self.dead_events("a")
+        with self.prompt(1, "retry"):
+            clock.advance(simulated_time.HOUR)
+        self.assertEqual(self.db.one("SELECT state FROM hookonce_receipts"), "waiting")
+
     def test_skip_failed_delivery(self):
         self.dead_events("stored")
         self.db.sql("INSERT INTO webhook_failures SELECT 'stripe', 'shop', id, 'a.b', 'x', 'x', now(), now(), 1 "
@@ -49,6 +70,8 @@ class Confirmation(ActionCase):
                     "SELECT 'stripe', 'shop', 'evt_' || n, 'a.b', '{}', 10, 'infinity' FROM generate_series(0, 100000) AS n")
         ids = b"".join(b"evt_%d,a.b\n" % n for n in range(100000))
         self.assertEqual(self.cli("retry", "-", "--yes", stdin=ids)[0], "100000 requeued\n")
+        self.db.sql("UPDATE webhook_inbox SET attempts = 10, available_at = 'infinity'")
+        self.assertEqual(self.cli("retry", "-", "--yes", stdin=b"event_id,endpoint\n" + ids.replace(b"a.b", b"shop"))[0], "100000 requeued\n")
 
 
 class Retry(ActionCase):
@@ -85,12 +108,45 @@ class Options(ActionCase):
         self.db.sql("INSERT INTO webhook_reviews (provider, endpoint, event_id, reason) VALUES ('stripe', 'shop', 'a', 'odd')")
         for line, option in (("review --json --note x resolve 1", "json"), ("review --note x", "note"), ("handlers --request {}", "request"),
                              ("variants --force", "force"), ("outbox --dry-run", "dry-run"), ("outbox retry --json", "json"),
-                             ("retry --ignored --processed", "ignored"),
+                             ("forward list --dry-run", "dry-run"), ("outbox retry --config x --database env:DB", "config"),
                              ("sign --provider github -", "provider"), ("sign --secret x --endpoint shop -", "endpoint"),
                              ("trigger stripe --id x", "id"), ("trigger stripe invoice.paid --print --secret x", "secret"),
                              ("config mode --config x", "config"), ("list --config x --database env:DB", "config")):
             self.assertRegex(self.cli(*line.split(), stdin=b"{}", DB=self.db.url)[1], r"\Ahookonce: --%s is ignored .*\n\Z" % option)
         self.assertIn("--type is given more than once", self.cli("list", "--type", "a", "--type", "b")[1])
+
+    def test_a_limit_is_never_ignored(self):
+        """test_action_options.py tries every option of every action."""
+        self.cli("outbox", "pause", "crm")
+        self.dead_events("a")
+        for line, reason in (("outbox resume crm --limit 1", "has no --limit"), ("retry --yes --since 1s --since 1d", "more than once"),
+                             ("retry --ignored --processed", "conflicts"), ("retry --yes --state processed,dead", "separate commands"),
+                             ("replay --yes --state dead,ignored", "separate commands"), ("skip --yes --note x --state ignored,dead", "separate commands"),
+                             ("worker --drain --lease 30d", "at most 24d"), ("send --event a --url=", "--url is empty")):
+            self.assertIn(reason, self.cli(*line.split(), code=2)[1])
+        self.assertEqual((self.db.count("hookonce_sinks", "paused_at IS NOT NULL"), self.db.one("SELECT state FROM hookonce_receipts")), (1, "resting"))
+
+    def test_an_option_is_no_value(self):
+        self.dead_events("a")
+        for word in "--dry-run", "--dry", "--dry-rum", "-dry-run", "--type=x", "-y", "-h":
+            self.assertIn("--note needs a value", self.cli("retry", "--yes", "--note", word, code=2)[1])
+        self.cli("outbox", "skip", "--yes", "--note", "-n1", code=2)
+        self.assertEqual(self.db.one("SELECT state FROM hookonce_receipts"), "resting")
+        for words in ["--note=--yes"], ["--note", "-- after the fix"], ["--note", "-hello"], ["--since", "-2h"]:
+            self.assertEqual(self.cli("retry", *words, "--dry-run")[0], "1 receipt would be requeued\n")
+        self.cli("serve", "--purge", "--force", "--help")
+
+    def test_a_sink_of_the_configuration_in_another_database(self):
+        self.dead_messages("a")
+        line = "outbox", "retry", "--sink", "crm", "--yes", "--database", self.db.url
+        self.assertIn("give --config too", self.cli(*line, code=2)[1])
+        self.assertEqual(self.cli(*line, "--config", self.conf), ("1 requeued\n", ""))
+
+    def test_a_page_after_the_last(self):
+        self.dead_events("a")
+        for command in "list", "review", "outbox", "log", "variants", "rejected":
+            self.assertEqual(self.cli(command, "--page", "2")[0], "no rows on page 2: try an earlier page\n")
+        self.assertEqual(json.loads(self.cli("list", "--page", "2", "--json")[0]), [])
 
     def test_single_dash(self):
         for line, option in ("list -json", "json"), ("retry x -yes", "yes"), ("outbox skip -note=x", "note=x"):

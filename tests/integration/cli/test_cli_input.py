@@ -243,7 +243,7 @@ class Completion(unittest.TestCase):
     def test_all(self):
         """Each command with each of its options, and what they take."""
         self.assertEqual(self.complete("re"), {"retry", "replay", "resume", "review", "reconcile", "receipts", "rejected", "rejections"})
-        for command in commands():
+        for command in set(commands()) - {"forward"}:  # a backfill refuses the filters of the subcommands: test_action_options.py
             self.assertEqual(self.complete(command, "--"), {"--help"} | set(re.findall(r"^(?:  | +alias: )(--[\w-]+)", help_of(command), re.M)), command)
         for words, offered in ((("list", "--state", "de"), {"dead-lettered"}), (("outbox", ""), {"retry", "skip"}), (("list", "--endpoint", ""), {"billing"}),
                                (("reconcile", "b"), {"billing"}), (("help", "sta"), {"status"}), (("list", "--type", ""), set()), (("list", "-n", ""), set())):

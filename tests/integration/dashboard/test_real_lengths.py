@@ -3,6 +3,7 @@ import base64
 import hashlib
 import os
 import pathlib
+import pty
 import re
 import shlex
 import subprocess
@@ -11,6 +12,7 @@ import unittest
 
 import browser
 import hook
+from cli_case import read_terminal
 from dashboard_case import Program
 from receiver import Route
 
@@ -52,14 +54,24 @@ class RealLengths(Program):
             return 200, {"Hookonce-Applied": request.headers["Hookonce-Key"]}, b"OK"
         return 500, {}, b"No order was found for " + SESSION.encode()
 
+    def on_terminal(self, *args):
+        """The output on a terminal of 80 columns. In a pipe, a table would keep its endpoints."""
+        screen, terminal = pty.openpty()
+        self.addCleanup(os.close, screen)
+        with subprocess.Popen([hook.OPERATOR, *args], env={**self.env, "COLUMNS": "80"}, stdout=terminal) as program:
+            os.close(terminal)
+            output = read_terminal(screen)
+        self.assertEqual(program.returncode, 0)
+        return output.decode().replace("\r\n", "\n")
+
     @hook.long
     def test_tables_at_80_columns(self):
         for command, words in (("list", [*IDS, *IDS.values()]), ("find evt_", [*IDS, *IDS.values()]), ("forward list", [FAILED, LONGEST]),
                                ("rejected", ["kind", "signed", "203.0.113.169"])):
-            table = self.hookonce(*command.split(), COLUMNS="80").stdout
+            table = self.on_terminal(*command.split())
             self.assertLessEqual(set(words), set(table.split()), table)
             self.assertLessEqual(max(map(len, table.splitlines())), 80, table)
-        self.assertRegex(self.hookonce("find", IDS[CHECKOUT], COLUMNS="80").stdout, "%s  %s  processed" % (IDS[CHECKOUT], CHECKOUT))
+        self.assertRegex(self.on_terminal("find", IDS[CHECKOUT]), "%s  %s  processed" % (IDS[CHECKOUT], CHECKOUT))
         self.assertRegex(self.hookonce("find", INVOICE, COLUMNS="80").stdout, r"^event .* age\n")
         self.assertRegex(self.hookonce("find", INVOICE).stdout, r"^received +event +type +endpoint +state +ledger +last error\n")
         self.assertRegex(self.hookonce("retry", "-", "--yes", input=self.hookonce("list", "--state", "dead-lettered", COLUMNS="80").stdout).stdout, "^3 ")

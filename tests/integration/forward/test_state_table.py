@@ -157,6 +157,15 @@ class Table(Forward):
         self.assertIn(": 7 pending, 6 retrying, 4 dead-lettered, 1 blocked. Continue?", self.hookonce("forward", "skip", code=None, input="").stdout)
 
     @hook.long
+    def test_skip_takes_the_ignored_events_that_the_list_shows(self):
+        """Without a handler, the receipt of a forwarded event is ignored too."""
+        self.deliver(event("fn-unhandled", "other"), path="/fn")
+        self.drain_queue()
+        self.assertIn("fn-unhandled", self.listed("--state", "ignored"))
+        for options in [], ["--handler-only"]:
+            self.assertEqual(self.changed_by("skip", "--state", "ignored", *options), ["app-skipped", "fn-unhandled"], options)
+
+    @hook.long
     def test_a_held_event_shows_why_and_until_when(self):
         for name, why in (("paused-new", "forward paused is paused until it is resumed: a move"),
                           ("gone-new", "forward gone is gone until it is resumed: HTTP 410"),
