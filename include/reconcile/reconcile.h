@@ -44,6 +44,7 @@ struct reconcile {
     int64_t since;    /* seconds since 1970 */
     int64_t until;    /* likewise; later events are left to the next run */
     bool since_given; /* the user chose since: events from before the first receipt count too */
+    bool until_given;
     const char *type; /* this type alone, may end in *; NULL: types that have a handler */
     bool all;         /* also types without a handler */
     bool dry_run;     /* report missing events, but apply nothing */
@@ -88,9 +89,10 @@ struct reconcile {
     struct reconcile_seen_types *seen_types; /* NULL until needed */
 };
 
-/* Finds the missing events and delivers them. ST_USAGE: the provider is not supported. ST_CONF:
- * api_key or api is missing or wrong, or the endpoint has the front and since_given is false.
- * ST_REFUSED: the provider rejects a request or does not respond. ST_DB_*. r->error says why. */
+/* Finds the missing events and delivers them. ST_USAGE: the provider is not supported, or the
+ * period is empty. ST_CONF: api_key or api is missing or wrong, or the endpoint has the front and
+ * since_given is false. ST_REFUSED: the provider rejects a request or does not respond. ST_DB_*.
+ * r->error says why. */
 enum status reconcile(struct reconcile *r) MUST_CHECK;
 
 /* Returns whether the endpoint's provider is supported, that is, has an API that lists events. */

@@ -12,6 +12,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 enum { SHOW_MS = 200, SINCE_SECONDS = RECONCILE_DAYS * 86400 };
@@ -153,6 +154,7 @@ static enum status reconcile_endpoint(struct command *c, const struct conf_endpo
         .since = c->since != 0 ? c->since : clock_wall() - SINCE_SECONDS,
         .since_given = c->since != 0,
         .until = c->until != 0 ? c->until : clock_wall(),
+        .until_given = c->until != 0,
         .type = c->value[TYPE],
         .all = c->value[ALL] != NULL,
         .dry_run = c->value[DRY_RUN] != NULL,
@@ -238,6 +240,10 @@ static enum status reconcile_selected(struct command *c, struct report *report)
 
 static enum status reconcile_check(struct command *c)
 {
+    const char *type = c->value[TYPE], *star = type != NULL ? strchr(type, '*') : NULL;
+
+    if (type != NULL && (type[0] == '\0' || (star != NULL && star[strspn(star, "*")] != '\0')))
+        return cmd_fail(ST_USAGE, "--type needs an event type, which may have * only at its end");
     return c->count == 1 || (c->count == 0 && c->directory != NULL)
                ? ST_OK
                : cmd_fail(ST_USAGE, "reconcile needs one endpoint name");
@@ -284,7 +290,7 @@ const struct cmd cmd_reconcile = {
             "For a directory of sites, ENDPOINT defaults to all that have an api_key.\n"
             "Supports " RECONCILE_PROVIDERS ".",
     .options = options,
-    .needs = CMD_CONF | CMD_DB | CMD_PERIOD,
+    .needs = CMD_CONF | CMD_DB | CMD_PERIOD | CMD_ACTION,
     .seconds = 30,
     .check = reconcile_check,
     .run = reconcile_start,

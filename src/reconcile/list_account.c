@@ -196,6 +196,7 @@ static enum status find_samples(struct reconcile *r, struct samples *s)
 
 static enum status check_samples(struct reconcile *r, struct samples *s)
 {
+    char advice[RECONCILE_ADVICE_MAX];
     enum status status;
 
     for (int i = 0; i < db_rows_count(s->rows); i++) {
@@ -209,14 +210,11 @@ static enum status check_samples(struct reconcile *r, struct samples *s)
     status = find_samples(r, s);
     if (status != ST_OK || !s->expected || s->listed)
         return status;
-    return reconcile_fail(
-        r, ST_CONF,
-        ADVICE(
-            "the provider lists none of the endpoint's latest events: check that "
-            "api_key and api belong to its account and environment (sandbox or "
-            "live); if they do, add --since %dd --type '*'",
-            "the provider lists none of the endpoint's latest events: check that api_key and api belong to its account and environment (sandbox or live); if they do, on the endpoint's page, fetch since %dd with type *"),
-        reconcile_days(r->since));
+    return reconcile_fail(r, ST_CONF,
+                          "the provider lists none of the endpoint's latest events: check that "
+                          "api_key and api belong to its account and environment (sandbox or "
+                          "live); if they do, %s",
+                          reconcile_advise_type(r, r->type != NULL ? r->type : "*", advice));
 }
 
 enum status list_check_account(struct reconcile *r)

@@ -294,10 +294,3 @@ int64_t reconcile_covered_from(const struct reconcile *r)
 
     return r->since > listed ? r->since : listed;
 }
-
-int reconcile_days(int64_t since)
-{
-    int64_t age = clock_wall() - since;
-
-    return age < RECONCILE_DAYS * DAY + HOUR ? RECONCILE_DAYS : (int)(age / DAY) + 1;
-}

@@ -98,22 +98,22 @@ static enum status refine_gap(struct reconcile *r, struct history *h)
 /* Another program may have handled the events before the first receipt. */
 static void start_at_first_receipt(struct reconcile *r, int64_t first)
 {
-    char time[TEXT_TIME_MAX];
-    int days = reconcile_days(r->since);
+    char time[TEXT_TIME_MAX], since[TEXT_TIME_MAX];
 
+    text_utc(r->since, since);
     if (first == 0) {
         r->since = clock_wall();
         r->unused = true;
         reconcile_say(r,
                       "the endpoint has no receipt yet, so none of the provider's events counts "
-                      "as missing: if no other program has handled them, %s %dd",
-                      since_advice(), days);
+                      "as missing: if no other program has handled them, %s %s",
+                      since_advice(), since);
     } else if (first > r->since) {
         r->since = first;
         reconcile_say(r,
                       "events from before the endpoint's first receipt, %s, are not fetched: if no "
-                      "other program has handled them, %s %dd",
-                      text_utc(first, time), since_advice(), days);
+                      "other program has handled them, %s %s",
+                      text_utc(first, time), since_advice(), since);
     }
 }
 
@@ -148,10 +148,9 @@ static void say_uncovered(const struct reconcile *r, int64_t start)
             r->provider->listed_days, text_utc(start, from), text_utc(listed, to));
     if (start < listed)
         start = listed;
-    if (start < r->since - HOUR)
-        reconcile_say(r, "events may be missing from %s on, before this period: %s %dd",
-                      text_utc(start, from), ADVICE("use --since", since_advice()),
-                      reconcile_days(start));
+    if (start < r->since - HOUR) /* an earlier --since would also fetch what a route has had */
+        reconcile_say(r, "events may be missing from %s on, before this period",
+                      text_utc(start, from));
 }
 
 /* Returns the time from which a run without --since should cover the events. start: of the gap or
@@ -200,6 +199,7 @@ enum status reconcile_begin(struct reconcile *r)
     struct history h = {0};
     enum status status = read_receipts(r, &h);
     int64_t start, safe, needed;
+    char time[TEXT_TIME_MAX];
 
     if (status == ST_OK)
         status = refine_gap(r, &h);
@@ -213,6 +213,9 @@ enum status reconcile_begin(struct reconcile *r)
     safe = h.kept > reconcile_oldest_listed(r) ? h.kept : reconcile_oldest_listed(r);
     if (!r->since_given && safe < r->since)
         r->since = start > safe ? start : safe;
+    if (!r->since_given && r->until < r->since)
+        return reconcile_fail(r, ST_USAGE, "the period ends before its default start, %s: %s",
+                              text_utc(r->since, time), ADVICE("add --since", "give a start too"));
     say_uncovered(r, start);
     if (!r->since_given)
         start_at_first_receipt(r, h.first);

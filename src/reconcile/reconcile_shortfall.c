@@ -14,6 +14,33 @@
 
 enum { SUBJECT_MAX = 320, TEXT_MAX = 1024 };
 
+/* The command takes each option once, so this adds only what the run has lacked. */
+const char *reconcile_advise_type(const struct reconcile *r, const char *type,
+                                  char out[RECONCILE_ADVICE_MAX])
+{
+    const bool replaces = r->type != NULL && strcmp(r->type, type) != 0;
+    const char *quote = strchr(type, '*') != NULL ? "'" : "";
+    char since[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
+    int len;
+
+    text_utc(r->since, since);
+    if (audience_get() != AUDIENCE_TERMINAL) {
+        snprintf(out, RECONCILE_ADVICE_MAX,
+                 "on the endpoint's page, fetch since %s%s%s with type %s", since,
+                 r->until_given ? " until " : "", r->until_given ? text_utc(r->until, until) : "",
+                 type);
+        return out;
+    }
+    len = snprintf(out, RECONCILE_ADVICE_MAX, "%s",
+                   replaces ? "instead of your --type, give" : "add");
+    if (!r->since_given)
+        len += snprintf(out + len, RECONCILE_ADVICE_MAX - (size_t)len, " --since %s", since);
+    if (r->type == NULL || replaces)
+        snprintf(out + len, RECONCILE_ADVICE_MAX - (size_t)len, " --type %s%s%s", quote, type,
+                 quote);
+    return out;
+}
+
 /* A review is read in the CLI. The dashboard shows it without its advice. */
 static void write_advice(const struct reconcile *r, const struct shortfall *s, char out[TEXT_MAX])
 {
@@ -26,8 +53,9 @@ static void write_advice(const struct reconcile *r, const struct shortfall *s, c
                  s->before_rerun, r->endpoint->name, text_utc(s->from, since),
                  text_utc(s->until, until), s->advice);
     else
-        snprintf(out, TEXT_MAX, "%s, run hookonce reconcile %s --since %s%s%s%s; %s",
+        snprintf(out, TEXT_MAX, "%s, run hookonce reconcile %s --since %s%s%s%s%s%s; %s",
                  s->before_rerun, r->endpoint->name, text_utc(s->from, since),
+                 r->until_given ? " --until " : "", r->until_given ? text_utc(r->until, until) : "",
                  s->type != NULL ? " --type '" : "", s->type != NULL ? s->type : "",
                  s->type != NULL ? "'" : "", s->advice);
 }
@@ -103,7 +131,7 @@ static const char *type_advice(const struct reconcile *r)
 
 static enum status report_type(struct reconcile *r, const struct ambiguous_type *d)
 {
-    char error[TEXT_MAX];
+    char error[TEXT_MAX], advice[RECONCILE_ADVICE_MAX];
     const struct shortfall s = {.name = "type",
                                 .type = d->type,
                                 .from = d->first,
@@ -123,9 +151,8 @@ static enum status report_type(struct reconcile *r, const struct ambiguous_type 
     if (r->shortfalls == before)
         return status;
     r->ambiguous += d->count;
-    reconcile_say(r, "%s: if they are this endpoint's, %s %dd %s %s", error,
-                  ADVICE("add --since", "on its page, fetch since"), reconcile_days(r->since),
-                  ADVICE("--type", "with type"), d->type);
+    reconcile_say(r, "%s: if they are this endpoint's, %s", error,
+                  reconcile_advise_type(r, d->type, advice));
     return status;
 }
 

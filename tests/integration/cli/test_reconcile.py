@@ -363,8 +363,29 @@ class NeverTwice(Case):
         out, err = self.run_(code=1)
         self.assertEqual(self.effects(), ["evt_2", "evt_3"], out)
         self.assertIn("1 missing events may belong to another endpoint or program and were not fetched, such as a.b", err)
-        self.run_(*re.search(r"add (--since 3d --type a\.b)", err).group(1).split())
+        self.run_(*re.search(r"add (--since \S+Z --type a\.b)", err).group(1).split())
         self.assertEqual(self.effects(), ["evt_1", "evt_2", "evt_3"])
+
+    def test_advice_keeps_the_period(self):
+        api = self.api([event(n, "a.b", self.now - hours * 3600) for n, hours in ((1, 60), (2, 40), (3, 30))])
+        api.destinations = None
+        self.configure_api(api)
+        self.had("c.d")
+        period = "--since", at(self.now - 50 * 3600), "--until", at(self.now - 35 * 3600)
+        err = self.run_(*period, code=1)[1]
+        self.assertNotIn("--since", err)
+        advice = re.search(r"this endpoint's, add (.*)", err)[1]
+        self.assertIn("--since %s --until %s --type 'a.b'" % (at(self.now - 40 * 3600), period[3]),
+                      self.db.one("SELECT detail ->> 'advice' FROM webhook_reviews WHERE detail ->> 'type' = 'a.b'"))
+        self.run_(*period, *advice.split())
+        self.assertEqual(self.effects(), ["evt_2"])
+
+    def test_options_that_can_match_nothing(self):
+        self.configure_api(self.api([event(1, "a.b", self.now - 60)]))
+        self.had("a.b")
+        self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '1 hour'")
+        for options, reason in (("--type", ""), "only at its end"), (("--type", "*.b"), "only at its end"), (("--until", "5d"), "ends before"):
+            self.assertIn(reason, self.run_(*options, code=2)[1])
 
     def test_type_that_moved_away(self):
         """A type that the endpoint got once, and another one gets today, is not its own; what it lost

@@ -219,7 +219,7 @@ class WithSubscriptions(EveryProvider):
     def test_type_that_may_have_moved_here(self):
         self.api.add("moved", DAY, "order.sent")
         self.api.changed = time.strftime("%F %T +0000 UTC", time.gmtime())
-        self.assertIn("add --since 3d --type order.sent", self.reconcile(code=1))
+        self.assertRegex(self.reconcile(code=1), r"add --since \S+Z --type order.sent")
         self.assertApplied([], False)
         self.assertIn("reconcile_incomplete", self.hookonce("status", "--check", code=None).stdout)
         self.reconcile("--since", "3d")
