@@ -283,7 +283,7 @@ static bool confirm(const struct command *c, int64_t count, const char *what, co
                     const char *scope, const char *states, enum status *status)
 {
     const char *plural = count == 1 ? "" : "s";
-    const int64_t asked = clock_ms();
+    const int64_t prompted = clock_ms();
 
     *status = ST_OK;
     if (c->dry_run)
@@ -294,8 +294,8 @@ static bool confirm(const struct command *c, int64_t count, const char *what, co
            states[0] != '\0' ? ": " : "", states);
     fflush(stdout);
     if (cmd_reads_yes(cmd_open_terminal(c))) {
-        if (c->db != NULL) /* the time to answer does not count towards the time limit */
-            db_until(c->db, db_deadline(c->db) + (clock_ms() - asked));
+        if (c->db != NULL) /* waiting for the user does not count towards the time limit */
+            db_until(c->db, db_deadline(c->db) + (clock_ms() - prompted));
         return true;
     }
     *status = cmd_fail(ST_REFUSED, "nothing was changed: answer y at a terminal, or use --yes");
