@@ -13,6 +13,7 @@
 #include "inbox/receipt_key.h"
 #include "inbox/text_receipt.h"
 #include "plan.h"
+#include "postgres/db_read_only.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -275,8 +276,10 @@ bool batch_store(struct db *db, struct store_state *state, struct request *const
         if (describe(state, all[i], &items[i]))
             order[n++] = &items[i];
     }
+    db_obey_read_only(db, true);
     if (n > 0)
         went_well = store_items(db, state, order, n);
+    db_obey_read_only(db, false);
     if (db_connected(db))
         state->down_since = 0;
     free(items);

@@ -6,6 +6,7 @@
 #include "inbox/text_receipt.h"
 #include "list.h"
 #include "plan.h"
+#include "postgres/db_read_only.h"
 #include "postgres/wake.h"
 #include "signature_reuse.h"
 
@@ -89,7 +90,9 @@ static enum status connect_and_store(struct db *db, struct store_state *state, s
         return status;
     state->down_since = 0;
     wake_hold_workers(db, true); /* some receipts are committed first, and then applied here */
+    db_obey_read_only(db, true);
     status = store_once(db, state, r);
+    db_obey_read_only(db, false);
     wake_hold_workers(db, false);
     r->losses += status == ST_DB_LOST;
     return status;

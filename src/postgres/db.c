@@ -5,6 +5,7 @@
 #include "db_plan_steps.h"
 #include "db_policies.h"
 #include "db_prepared.h"
+#include "db_read_only_steps.h"
 #include "postgres/db.sql.h"
 
 #include <stdio.h>
@@ -22,7 +23,7 @@ struct round_trip {
     struct db_step steps[DB_STEPS_MAX];
     size_t count;
     struct db_params limits, schema, gate[DB_GATE_STEPS];
-    struct db_rows *gate_rows, *plan_rows;
+    struct db_rows *gate_rows, *plan_rows, *read_only_rows;
     char statement_ms[16], lock_ms[16];
 };
 
@@ -55,9 +56,9 @@ static int statement_ms(const struct db *db, const struct db_limits *limits)
     return most > 0 ? most : 1; /* 0 would be no limit */
 }
 
-/* Returns a BEGIN that may write, whatever default_transaction_read_only says. A standby rejects
- * READ WRITE, but runs queries. PostgreSQL 13 does not report in_hot_standby, so there the first
- * BEGIN fails and is repeated. */
+/* Returns a BEGIN that may write, whatever default_transaction_read_only says; db_read_only.h has
+ * the exception. A standby rejects READ WRITE, but runs queries. PostgreSQL 13 does not report
+ * in_hot_standby, so there the first BEGIN fails and is repeated. */
 static const char *begin_sql(const struct db *db, bool trial)
 {
     const char *standby = db->pq->PQparameterStatus(db->conn, "in_hot_standby");
@@ -74,7 +75,7 @@ static void round_trip_init(struct round_trip *t, const struct db *db,
 {
     t->count = 0; /* the steps are too many to clear each time */
     t->limits = t->schema = t->gate[0] = t->gate[1] = (struct db_params){0};
-    t->gate_rows = t->plan_rows = NULL;
+    t->gate_rows = t->plan_rows = t->read_only_rows = NULL;
     BIND(&t->schema, site, .schema = TEXT(db->schema));
     snprintf(t->statement_ms, sizeof(t->statement_ms), "%d", statement_ms(db, limits));
     snprintf(t->lock_ms, sizeof(t->lock_ms), "%d", limits->lock_ms);
@@ -105,15 +106,16 @@ static void add_begin(struct round_trip *t, const struct db *db, const struct db
         add_step(t, db->needs_inbox ? db_own_schema_sql : db_schema_sql, &t->schema, NULL);
     if (first)
         t->count += gate_steps(db, &t->steps[t->count], t->gate, &t->gate_rows);
+    t->count += read_only_step(db, &t->steps[t->count], first ? &t->read_only_rows : NULL);
 }
 
 /* In a failed transaction, COMMIT succeeds with the tag ROLLBACK, so the tag is checked. more:
  * another transaction follows, which must not delay this one's confirmation. */
-static void add_commit(struct round_trip *t, bool expendable, bool more)
+static void add_commit(struct round_trip *t, const struct db *db, bool expendable, bool more)
 {
     if (!expendable) {
         add_step(t, constraints_sql, NULL, NULL);
-        add_step(t, db_before_commit_sql, NULL, NULL);
+        read_only_watch(db, add_step(t, db_before_commit_sql, NULL, NULL));
     }
     add_step(t, "COMMIT", NULL, "COMMIT")->flush = more;
 }
@@ -133,7 +135,7 @@ static void add_batch(struct round_trip *t, const struct db *db, const struct ba
         step->often = b->often;
         step->rows = &b->rows[i];
         if ((last || !b->shares_commit) && !b->limits->trial)
-            add_commit(t, b->limits->expendable, !last);
+            add_commit(t, db, b->limits->expendable, !last);
     }
 }
 
@@ -213,6 +215,7 @@ static enum status transact_once(struct db *db, struct batch *b)
         status = db_pipeline(db, t.steps + sent, t.count - sent, &commits);
     discard_rows(&t.gate_rows); /* left over if the round trip failed before the version check */
     discard_rows(&t.plan_rows);
+    discard_rows(&t.read_only_rows);
     b->committed += b->shares_commit ? commits * b->count : commits;
     if (status == ST_OK)
         return ST_OK;
@@ -275,7 +278,9 @@ static enum status begin_once(struct db *db, const struct db_limits *limits)
         return status;
     round_trip_init(&t, db, limits);
     add_begin(&t, db, limits);
-    return run_part(db, t.steps, t.count);
+    status = run_part(db, t.steps, t.count);
+    discard_rows(&t.read_only_rows);
+    return status;
 }
 
 enum status db_begin(struct db *db, const struct db_limits *limits)
@@ -295,7 +300,7 @@ static enum status commit(struct db *db)
 {
     struct round_trip t = {0};
 
-    add_commit(&t, false, false);
+    add_commit(&t, db, false, false);
     return run_part(db, t.steps, t.count);
 }
 

@@ -88,9 +88,11 @@ SELECT set_config('hookonce.path', CASE WHEN site IS NULL THEN concat_ws(', ', p
 -- name: db_before_commit
 -- Restores two settings that a handler may have changed: COMMIT must be durable, and a warning is
 -- the only sign that it skipped the standby.
+-- begin: db_before_commit_columns
 SELECT set_config('client_min_messages', 'warning', true),
        CASE WHEN pg_catalog.current_setting('synchronous_commit', true) OPERATOR(pg_catalog.=) ANY ('{off,local}')
             THEN pg_catalog.set_config('synchronous_commit', 'on', true) END
+-- end: db_before_commit_columns
 
 -- name: db_output_settings
 -- Precedes db_query, so that values are printed alike for every role. Handlers do not get these

@@ -22,12 +22,12 @@ struct db_step {
     enum status (*on_result)(struct db *db, enum status status, struct db_rows **rows);
 };
 
-/* Each transaction takes up to 8 steps for BEGIN, the settings, a statement and COMMIT. The schema
+/* Each transaction takes up to 9 steps for BEGIN, the settings, a statement and COMMIT. The schema
  * gate and db_plans.c add their steps to the first. */
 enum {
     DB_GATE_STEPS = 2,
     DB_PLAN_STEPS = 2,
-    DB_STEPS_MAX = DB_BATCH_MAX * 8 + DB_GATE_STEPS + DB_PLAN_STEPS
+    DB_STEPS_MAX = DB_BATCH_MAX * 9 + DB_GATE_STEPS + DB_PLAN_STEPS
 };
 
 /* Runs all steps. Returns the first failure; the server skips the steps after a failure. *commits

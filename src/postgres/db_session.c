@@ -66,6 +66,7 @@ static void disconnect(struct db *db)
     db->conn = NULL;
     db->standby = false;
     db->warm = false;
+    db->read_only_check = READ_ONLY_FIRST;
 }
 
 void session_hang_up(struct db *db)
@@ -133,7 +134,7 @@ void db_disown(struct db *db)
     if (db->conn != NULL)
         close(db->pq->PQsocket(db->conn));
     db->conn = db->abandoned = NULL;
-    db->busy = false;
+    db->busy = db->obeys_read_only = false;
     db_on_stall(db, NULL, NULL);
     suspend(db);
 }

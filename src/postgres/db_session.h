@@ -56,6 +56,14 @@ struct plans {
     bool are_stale;
 };
 
+/* How a session finds out whether its database is read-only (db_read_only_steps.h). */
+enum read_only_check {
+    READ_ONLY_FIRST,   /* the exact check, whose result chooses one of the next two */
+    READ_ONLY_WATCH,   /* nothing has said read-only so far */
+    READ_ONLY_EXACT,   /* something has */
+    READ_ONLY_SESSION, /* the role may not read the catalogue */
+};
+
 struct db {
     const struct pq *pq; /* NULL until the first connection */
     PGconn *conn;        /* NULL: no session */
@@ -64,10 +72,13 @@ struct db {
     int64_t marker;      /* random key of the advisory lock that the session's transactions hold */
     bool unreplicated;   /* the server stopped waiting for the synchronous standby */
     bool standby;        /* the server rejected BEGIN READ WRITE */
-    bool resend;         /* repeat the transaction: standby or gate has just changed */
+    bool resend;         /* repeat the transaction: what it must send has just changed */
     struct gate gate;
     struct wake_sender wake;
     struct plans plans;
+    enum read_only_check read_only_check;
+    bool obeys_read_only; /* see db_obey_read_only */
+
     char *conninfo;
     const char *name;    /* application_name, unless the connection string has one */
     int64_t deadline;    /* clock.h, milliseconds */

@@ -1,6 +1,7 @@
 #include "spool/spool_db.h"
 
 #include "common/clock.h"
+#include "postgres/db_read_only.h"
 #include "spool/spool_db.sql.h"
 
 #include <stdio.h>
@@ -21,11 +22,11 @@ enum status spool_db_check(struct db *db, int64_t *clock_offset_us)
     enum status status = db_count(db, writable_sql, NULL, &theirs);
 
     after = clock_wall_us();
-    if (status == ST_OK)
-        *clock_offset_us = theirs < before - CLOCK_SLACK_US || theirs > after + CLOCK_SLACK_US
-                               ? theirs - after
-                               : 0;
-    return status;
+    if (status != ST_OK)
+        return status;
+    *clock_offset_us =
+        theirs < before - CLOCK_SLACK_US || theirs > after + CLOCK_SLACK_US ? theirs - after : 0;
+    return db_require_writable(db);
 }
 
 enum status spool_db_note_arrival(struct db *db, const struct conf_endpoint *endpoint,

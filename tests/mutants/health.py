@@ -109,6 +109,8 @@ MUTANTS = {
          ["health/test_verdicts.py::Verdicts::test_one_fault_is_one_cause"]),
         ("a small site is never slow", [("src/admin/health/response_times.sql", "later < 20 OR ", "")],
          ["health/test_response_times.py::Finding::test_rule"]),
+        ("read-only: the check does not say so", [("src/admin/health/installation.c", "    if (read_only)\n", "    if (false)\n")],
+         ["database/test_read_only.py::Socket::test_database"]),
     ),
     11: (
         ("front: the shop gets every check of an inactive rule", [("src/admin/rule_check.c", "PAUSE_SECONDS = 3600", "PAUSE_SECONDS = 0")],

@@ -34,6 +34,10 @@ MUTANTS = {
          ["receive/test_lists.py::Lists::test_redeliveries_are_found_by_index"]),
         ("a list is done when its receipts are stored", [("src/inbox/list.c", "= ACTION_QUEUE_IF_HANDLED", "= ACTION_IGNORE")],
          ["receive/test_lists.py::Lists::test_handler_outlasts_the_deadline"]),
+        ("read-only: a request is stored", [("src/inbox/store.c", "db_obey_read_only(db, true);", "")],
+         ["database/test_read_only.py::Socket::test_server"]),
+        ("read-only: a batch is stored", [("src/inbox/batch.c", "db_obey_read_only(db, true);", "")],
+         ["database/test_read_only.py::Socket::test_every_way_in"]),
     ),
     2: (
         ("a duplicate calls its function", [("src/inbox/receive.sql", "outcome = 'processed' AND handler IS NOT NULL\n             AND webhook_call", "handler IS NOT NULL AND webhook_call")],

@@ -14,5 +14,7 @@ MUTANTS = {
          ["receive/test_spool.py::Replay::test_bad_files_block_nobody"]),
         ("a spool that others can write is trusted", [("src/spool/spool.c", "(st.st_mode & 077) != 0", "false")],
          ["receive/test_spool.py::Write::test_unsafe_directories"]),
+        ("read-only: the spool's files are blamed", [("src/spool/spool_db.c", "return db_require_writable(db);", "return ST_OK;")],
+         ["database/test_read_only.py::Socket::test_database"]),
     ),
 }

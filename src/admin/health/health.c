@@ -260,6 +260,8 @@ enum status health_load(struct health *health, struct db *db, const struct conf 
         status = evaluate_integrity(health, db);
     if (status == ST_OK)
         status = evaluate_hazards(health, db);
+    if (status == ST_OK)
+        status = evaluate_read_only(health, db);
     if (status != ST_OK)
         explain_failure(health, db, status, db_statements_completed(db) != completed);
     return status;

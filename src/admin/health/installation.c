@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "conf/placeholder.h"
 #include "conf/tenant.h"
+#include "postgres/db_read_only.h"
 #include "reconcile/reconcile.h"
 
 #include <inttypes.h>
@@ -373,6 +374,25 @@ enum status evaluate_installation(struct health *h, struct db *db)
         findings_add(&h->findings, &down, "no responder has run for %s",
                      text_age(h->gone_seconds, age));
     return rule_run(h, db, installation_missing_handlers_sql, NULL, classify_handlers);
+}
+
+/* Queries and commands still work on such a database, so nothing else would name the cause. */
+enum status evaluate_read_only(struct health *h, struct db *db)
+{
+    const struct finding f = {
+        .code = FINDING_SERVER_SETTING,
+        .subject = "database",
+        .severity = SEVERITY_WARNING,
+        .advice =
+            "if the database was moved, connect to the new one; otherwise turn that setting off"};
+    bool read_only = false;
+    enum status status = h->standby ? ST_OK : db_is_read_only(db, &read_only);
+
+    if (read_only)
+        findings_add(&h->findings, &f,
+                     "the database or its server is read-only (default_transaction_read_only), so "
+                     "deliveries get 503 or wait in the spool");
+    return status;
 }
 
 static void classify_daemon(struct health *h, struct finding *f, const struct db_rows *rows UNUSED,

@@ -91,6 +91,8 @@ enum status evaluate_integrity(struct health *h, struct db *db);
 enum status evaluate_obstacles(struct health *h, struct db *db);
 /* Reads only the catalogue, so it needs no privileges. Runs outside the transaction. */
 enum status evaluate_hazards(struct health *h, struct db *db);
+/* Runs outside the transaction too. */
+enum status evaluate_read_only(struct health *h, struct db *db) MUST_CHECK;
 
 /* The rules of each file. */
 enum status evaluate_installation(struct health *h, struct db *db) MUST_CHECK;

@@ -171,6 +171,16 @@ class Period(Case):
         self.assertEqual(self.run_(), ("3 events found, 0 missing, 0 done, 0 failed\n", ""))
         self.assertEqual(self.covered_days(), [("6",)])
 
+    def test_read_only_database_takes_no_event(self):
+        """The period stays open, so that the next run fetches them."""
+        self.silence(2)
+        self.db.sql("ALTER DATABASE %s SET default_transaction_read_only = on" % self.db.name)
+        self.assertIn("read-only", self.run_(code=1)[1])
+        self.assertEqual((self.db.count("ledger_entries"), self.covered_days()), (0, []))
+        self.db.sql("ALTER DATABASE %s RESET ALL" % self.db.name)
+        self.run_()
+        self.assertEqual(self.db.count("ledger_entries"), 2)
+
     def test_beyond_the_providers_list(self):
         self.silence(40)
         self.assertIn("lists only the last 30 days", self.run_(code=1)[1])

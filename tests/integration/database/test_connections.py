@@ -350,7 +350,8 @@ class Settings(hook.Case):
         self.addCleanup(other.close)
         for name, value in self.SETTINGS.items():
             with contextlib.suppress(AssertionError):  # transaction_timeout is of 17, another of the time before 19
-                self.db.sql("ALTER DATABASE %s SET %s = %s" % (other.name, name, value if name == "datestyle" else "'%s'" % value))
+                whose = "ROLE postgres IN DATABASE" if name == "default_transaction_read_only" else "DATABASE"  # see test_read_only.py
+                self.db.sql("ALTER %s %s SET %s = %s" % (whose, other.name, name, value if name == "datestyle" else "'%s'" % value))
         self.maxDiff = None
         self.assertEqual(self.printed(other), self.printed(plain))
 

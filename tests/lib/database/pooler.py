@@ -18,23 +18,25 @@ def prepares():
 
 
 class Pooler:
-    """Before the PostgreSQL whose socket is in the folder `server`; more: further settings."""
+    """Before the PostgreSQL whose socket is in the folder `server`; more: further settings.
+    user: the role as which it logs in there. wrap: a program that starts it."""
 
-    def __init__(self, server, pool=1, more="", name="*"):
+    def __init__(self, server, pool=1, more="", name="*", user="postgres", wrap=()):
         self.dir = tempfile.mkdtemp(prefix="hookpool")
         os.chmod(self.dir, 0o777)
         self.name = name  # of the databases that it leads to
+        self.user = user
         self.configure(server, pool, more)
         who = ["-u", "postgres"] if os.getuid() == 0 else []
-        self.process = subprocess.Popen([PROGRAM, "-q", *who, self.dir + "/ini"],
+        self.process = subprocess.Popen([*wrap, PROGRAM, "-q", *who, self.dir + "/ini"],
                                         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         hook.wait_for_socket(self.dir + "/.s.PGSQL.6999")
 
     def configure(self, server, pool=1, more=""):
         with open(self.dir + "/ini", "w") as f:
-            f.write("[databases]\n%s = host=%s user=postgres\n[pgbouncer]\nlisten_port = 6999\nlisten_addr =\nunix_socket_dir = %s\n"
+            f.write("[databases]\n%s = host=%s user=%s\n[pgbouncer]\nlisten_port = 6999\nlisten_addr =\nunix_socket_dir = %s\n"
                     "auth_type = any\nadmin_users = admin\npool_mode = transaction\ndefault_pool_size = %d\nserver_reset_query =\nlogfile = %s/log\n%s"
-                    % (self.name, server, self.dir, pool, self.dir, more))
+                    % (self.name, server, self.user, self.dir, pool, self.dir, more))
 
     def reload(self, server, pool=1, more=""):
         self.configure(server, pool, more)

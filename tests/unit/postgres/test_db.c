@@ -357,8 +357,7 @@ Test(db, transaction_timeout)
     db_free(db);
 }
 
-/* What a role or a database is set to changes nothing: no limit of theirs ends our work, and it is
- * written. */
+/* What a role is set to changes nothing: no limit of its own ends our work, and it is written. */
 Test(db, settings_of_a_role)
 {
     struct db *db = session_with("-c default_transaction_read_only=on"

@@ -1,0 +1,69 @@
+-- The statements of db_read_only.h. BEGIN READ WRITE has overruled default_transaction_read_only, and
+-- they make the transaction read-only after all.
+-- ALTER DATABASE reaches only new sessions, so a database's setting is read from the catalogue. A
+-- server's setting reaches every session when the configuration is reloaded.
+
+-- import: postgres/db.sql
+
+-- part: db_read_only_in_session
+-- The session's value. NULL first undoes what another client of a pooler has set.
+set_config('default_transaction_read_only', NULL, true)::boolean
+
+-- part: db_read_only_source
+-- Where the session's value comes from. This is slow, so it is read only if the value is on.
+(SELECT source FROM pg_settings WHERE name = 'default_transaction_read_only')
+
+-- part: db_read_only_of_database
+-- The rows of pg_db_role_setting that apply to this database; 0 stands for all databases.
+setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+
+-- part: db_read_only_is_mentioned
+-- A quick test that is true whenever the database is read-only, and seldom otherwise.
+(
+ -- include: db_read_only_in_session
+ OR EXISTS (SELECT FROM pg_db_role_setting
+             WHERE setrole = 0 AND
+                   -- include: db_read_only_of_database
+               AND 'default_transaction_read_only=off' <> ALL (setconfig)
+               AND setconfig::text LIKE '%default_transaction_read_only=%'))
+
+-- name: db_read_only_exact
+-- The first of these decides: the role's "off", the database's setting, and the server's. A role's
+-- "on" is overruled. It hides the server's setting, which only a superuser could still read.
+WITH given AS (
+    SELECT setrole <> 0 AS of_role, setdatabase <> 0 AS of_database, split_part(item, '=', 2)::boolean AS is_on
+      FROM pg_db_role_setting, unnest(setconfig) AS item
+     WHERE starts_with(item, 'default_transaction_read_only=')
+       AND (setrole = 0 OR pg_get_userbyid(setrole) = session_user) AND
+           -- include: db_read_only_of_database
+)
+SELECT
+       -- include: db_read_only_is_mentioned
+       AS is_mentioned,
+       CASE WHEN coalesce((SELECT is_on AND NOT of_role FROM given
+                            ORDER BY of_role AND is_on, of_role DESC, of_database DESC LIMIT 1),
+                          -- include: db_read_only_in_session
+                          AND
+                          -- include: db_read_only_source
+                          IN ('configuration file', 'command line'))
+            THEN set_config('transaction_read_only', 'on', true) END
+
+-- name: db_read_only_watch
+-- Replaces db_before_commit, because a further statement would cost as much as the test. SQL has no
+-- RAISE, so a failing cast stands in for it. The transaction is then repeated with the exact check.
+-- include: db_before_commit_columns
+, CASE WHEN
+       -- include: db_read_only_is_mentioned
+       THEN 'the database may have become read-only: hookonce checks that' ELSE '0' END::integer
+
+-- name: db_read_only_session
+-- For a host that hides those catalogues. It misses an ALTER DATABASE after the session's start.
+SELECT CASE WHEN
+            -- include: db_read_only_in_session
+            AND
+            -- include: db_read_only_source
+            IN ('database', 'global', 'configuration file', 'command line')
+            THEN set_config('transaction_read_only', 'on', true) END
+
+-- name: db_read_only_transaction
+SELECT current_setting('transaction_read_only')::boolean::integer
