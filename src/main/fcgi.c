@@ -9,6 +9,9 @@
 #include "responder/respond.h"
 
 #include <malloc.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 /* Returns the milliseconds until the next call at the latest. */
 static int tend_drainers(struct responder *responder)
@@ -55,6 +58,38 @@ static void work(void *self, bool detached)
         drain_site(site, detached);
 }
 
+/* Returns whether resolv.conf allows a name server only a second. */
+static bool lookups_are_brief(void)
+{
+    FILE *file = fopen("/etc/resolv.conf", "re");
+    bool brief = false;
+    char line[256];
+
+    if (file == NULL)
+        return false;
+    while (fgets(line, sizeof(line), file) != NULL) {
+        const char *option = strstr(line, "timeout:");
+
+        if (strncmp(line, "options", strlen("options")) == 0 && option != NULL)
+            brief = atoi(option + strlen("timeout:")) <= 1;
+    }
+    fclose(file);
+    return brief;
+}
+
+/* libpq looks up the database's name without a deadline, and glibc waits five seconds for a silent
+ * name server before it asks the next. That is all the time that a request may have. Later options
+ * win, so a timeout in the administrator's RES_OPTIONS stays in effect. */
+static void limit_lookups(void)
+{
+    const char *given = getenv("RES_OPTIONS");
+    char options[256];
+    int len = snprintf(options, sizeof(options), "timeout:2 %s", given != NULL ? given : "");
+
+    if (len < (int)sizeof(options) && !lookups_are_brief())
+        setenv("RES_OPTIONS", options, 1);
+}
+
 int main(void)
 {
     struct responder *rx = responder_new();
@@ -81,6 +116,7 @@ int main(void)
         log_say("out of memory");
         return status_exit(ST_NOMEM);
     }
+    limit_lookups();
     disable_core_dumps();
     responder_confine(rx);
     code = http_serve(&handler);

@@ -1,5 +1,5 @@
--- The statements of db.c, most of which it adds to every transaction. All settings are local to the
--- transaction, because a pooler hands the session to other clients in between.
+-- The statements of db.c, most of which it adds to every transaction. All settings but the keepalive
+-- are local to the transaction, because a pooler hands the session to other clients in between.
 
 -- set: transaction $statement_ms $lock_ms $marker $path $watched_table
 -- set: site $schema
@@ -29,6 +29,13 @@ SELECT pg_catalog.num_nulls(
   CASE WHEN pg_catalog.current_setting('client_connection_check_interval', true) OPERATOR(pg_catalog.=) '0'
         AND pg_catalog.textlike(pg_catalog.version(), '%linux%')
        THEN pg_catalog.set_config('client_connection_check_interval', '1000', true) END,
+  -- The server is not told of a session that we give up while the network is down. By default it
+  -- would keep the session's slot and locks for two hours; with these probes, for at most a minute.
+  -- They outlast the transaction, and change no client's results. A Unix socket has the value 0.
+  CASE WHEN pg_catalog.current_setting('tcp_keepalives_idle')::integer OPERATOR(pg_catalog.>) 30
+       THEN pg_catalog.num_nulls(pg_catalog.set_config('tcp_keepalives_idle', '30', false),
+                                 pg_catalog.set_config('tcp_keepalives_interval', '10', false),
+                                 pg_catalog.set_config('tcp_keepalives_count', '3', false)) END,
   pg_catalog.pg_try_advisory_xact_lock_shared($marker),
   -- The invalid value raises an error, after which db_policies.c reads the policies.
   CASE WHEN pg_catalog.row_security_active($watched_table::pg_catalog.oid)
