@@ -8,7 +8,8 @@
 #include <stddef.h>
 
 /* Maps the file with that name. Where that is impossible, returns memory for this process alone;
- * NULL without memory. */
+ * NULL without memory. If the file cannot be written later on, its memory silently becomes this
+ * process's own, and is zero again. That takes a handler for SIGBUS. */
 void *shared_map(const char *name, size_t size) MUST_CHECK;
 
 #endif

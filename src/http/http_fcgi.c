@@ -27,6 +27,7 @@ enum { CHAIN_MS = 100 };
 enum {
     PEEK_MAX = 1 << 16,   /* bytes of the largest request that can join a batch */
     BODIES_MAX = 1 << 20, /* bytes of all bodies, after which no more requests are taken */
+    GATHER_MS = 500,      /* the same in time, because taking one may call a provider's API */
     LINGER_FRACTION = 4,  /* linger for this fraction of the last batch's duration */
     LINGER_MAX_US = 5000,
 };
@@ -101,6 +102,7 @@ static struct exchange *accept_next(int64_t until_us, bool *whole)
 static int gather(const struct http_handler *handler, struct exchange **all, int count,
                   struct exchange **next)
 {
+    const int64_t deadline = clock_ms() + GATHER_MS;
     size_t bodies = all[0]->body_read;
     int64_t until_us = pace.stored_at + pace.linger_us;
     struct exchange *x;
@@ -110,7 +112,8 @@ static int gather(const struct http_handler *handler, struct exchange **all, int
     *next = NULL;
     if (getenv("FCGI_WEB_SERVER_ADDRS") != NULL) /* only libfcgi checks who may connect */
         return count;
-    while (count < HTTP_BATCH_MAX && bodies < BODIES_MAX && handler->has_room(handler->self)) {
+    while (count < HTTP_BATCH_MAX && bodies < BODIES_MAX && clock_left(deadline) > 0 &&
+           handler->has_room(handler->self)) {
         x = accept_next(count < pace.expected ? until_us : 0, &whole);
         if (x == NULL)
             break;

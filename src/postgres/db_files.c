@@ -3,6 +3,7 @@
 #include "common/user.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -143,6 +144,20 @@ static bool has_default(const PQconninfoOption *options, enum db_file file)
            (file != DB_FILE_CRL || value_of(options, DB_FILE_CRL_DIRECTORY) == NULL);
 }
 
+/* libpq ignores a password file that others can read or that is not a regular file, and prints a
+ * warning. While that would wait for the reader of standard error, libpq is not told of the file.
+ */
+static void avoid_blocking_warning(char path[PATH_MAX])
+{
+    struct pollfd log = {STDERR_FILENO, POLLOUT, 0};
+    struct stat st;
+
+    if (stat(path, &st) != 0 || (S_ISREG(st.st_mode) && (st.st_mode & (S_IRWXG | S_IRWXO)) == 0))
+        return;
+    if (poll(&log, 1, 0) == 0)
+        snprintf(path, PATH_MAX, NO_HOME "/%s", parameters[DB_FILE_PASSWORDS].usual);
+}
+
 void db_files_find(const PQconninfoOption *options, struct db_files *files)
 {
     files->problem[0] = '\0';
@@ -157,6 +172,7 @@ void db_files_find(const PQconninfoOption *options, struct db_files *files)
             check_named(file, files);
         }
     }
+    avoid_blocking_warning(files->path[DB_FILE_PASSWORDS]);
 }
 
 /* No parameter names the service file, only a variable. It is removed again, because a child

@@ -421,6 +421,8 @@ static void begin_connection(struct db *db, const struct db_string *string,
     snprintf(db->ca_file, sizeof(db->ca_file), "%.*s", (int)sizeof(db->ca_file) - 1,
              trust.files.path[DB_FILE_CA]);
     db->pq->PQsetErrorVerbosity(db->conn, PQERRORS_VERBOSE); /* adds the SQLSTATE to messages */
+    /* libpq would print a warning at login itself, and wait for a log that nobody reads. */
+    db->pq->PQsetNoticeReceiver(db->conn, receive_notice, db);
     db_hosts_given(db->pq, db->conn, given, db->path, sizeof(db->path));
     if (string->path[0] != '\0')
         snprintf(db->path, sizeof(db->path), "%s", string->path);
@@ -439,7 +441,6 @@ static enum status finish_connection(struct db *db)
     if (status != ST_OK)
         return status;
     db->pq->PQsetErrorVerbosity(db->conn, PQERRORS_DEFAULT);
-    db->pq->PQsetNoticeReceiver(db->conn, receive_notice, db);
     db->marker = new_marker();
     db->gate.passed = false; /* this may be another server, or a restored backup */
     return db->pq->PQsetnonblocking(db->conn, 1) == 0 ? ST_OK : session_lost(db);

@@ -34,6 +34,8 @@ MUTANTS = {
         ("others may replace a site's file", [("src/common/trusted_path.c", "return good;", "return true;")],
          ["sites/test_directory_privileges.py::Privileges::test_paths_that_others_control"]),
         ("numbers make a text that no worker can read", [("src/common/jsontext.c", "return s->expanded <= EXPANDED_ALL_MAX;", "return true;")], ["jsontext/many_exponents"]),
+        ("host: a full disk ends the responder", [("src/common/shared_map.c", "sigaction(SIGBUS, &action, NULL);", "(void)action;")],
+         ["receive/test_host_faults.py::RuntimeDirectory::test_mapped_file_cannot_be_written"]),
     ),
     8: (
         ("the first of repeated members is read", [("src/common/jsondoc.c", "found = m;", "return m;")], ["on_demand/agrees_with_a_full_parse"]),

@@ -23,6 +23,8 @@ MUTANTS = {
         ("the web server ends the drain", [("src/http/http_cgi.c", "child = fork();", "child = -1;")], ["worker/test_drain.py::Cgi::test_lighttpd"]),
         ("each CGI request leaves a process", [("src/common/slots.c", "flock(fd, LOCK_EX | LOCK_NB) == 0", "true")], ["worker/test_drain.py::Cgi::test_flood"]),
         ("gathering starves the drain", [("src/http/http_fcgi.c", "CHAIN_MS = 100", "CHAIN_MS = 1000000")], ["worker/test_drain.py::FastCgi::test_drain_is_not_starved"]),
+        ("host: gathering has no time limit", [("src/http/http_fcgi.c", "GATHER_MS = 500", "GATHER_MS = 500000")],
+         ["receive/test_host_faults.py::SlowApi::test_gathering_has_a_time_limit"]),
     ),
     9: (
         ("a request that libcurl repeats hides lost jobs", [("src/http/web_multi.c", "t->reused = true;", "")],

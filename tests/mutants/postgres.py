@@ -50,6 +50,10 @@ MUTANTS = {
         ("a drain skips checks that have never passed", [("src/postgres/upkeep.c", "settings_hash(q))\n        return true;", "settings_hash(q))\n        return false;")],
          ["worker/test_upkeep.py::Drains::test_a_role_that_cannot_record_never_claims"]),
         ("a standby outage uses up attempts", [("src/postgres/queue.c", "status = queue_probe(q);", "status = true ? ST_OK : queue_probe(q);")], ["database/test_timeouts.py::StandbyDown::test_queues_use_up_no_attempts"]),
+        ("host: libpq prints a warning at login", [("src/postgres/db_session.c", "nobody reads. */\n    db->pq->PQsetNoticeReceiver(db->conn, receive_notice, db);", "nobody reads. */")],
+         ["receive/test_host_faults.py::BlockedLog::test_warning_of_the_server_at_login"]),
+        ("host: the server keeps an abandoned session", [("src/postgres/db.sql", "'tcp_keepalives_idle', '30', false", "'tcp_keepalives_idle', '30', true")],
+         ["database/test_network.py::Keepalive::test_outlasts_the_transaction", "database/test_network.py::DroppedPackets::test_interruption"]),
     ),
     9: (
         ("a password becomes the host", [("src/postgres/db_string.c", "if (has_two_hosts(place))", "if (false)")], ["db_string/in_the_way"]),
