@@ -100,11 +100,11 @@ bool action_confirmed(struct page *p, const struct description *d, const char *n
 {
     const int64_t count = d->selection->count;
     const char *shown = fields_get(&p->form, "selection");
-    char seen[64], effect[160];
+    char seen[64], effect[160 + sizeof(d->scope)];
     bool asks = count > 0 && !has_confirmed(p, d, seen, sizeof(seen)) && (d->warns || !d->named);
 
-    snprintf(effect, sizeof(effect), "%" PRId64 " %s%s will %s.", count, noun,
-             count == 1 ? "" : "s", d->words->effect);
+    snprintf(effect, sizeof(effect), "%" PRId64 " %s%s will %s%s.", count, noun,
+             count == 1 ? "" : "s", d->words->effect, d->scope);
     if (!d->named)
         page_begin(p, NULL, asks ? effect : count > 0 ? "Done" : "Nothing was changed", 0);
     else if (asks)
@@ -194,7 +194,7 @@ static enum status select_and_apply(struct page *p, struct events_change *change
         status = describe_events(p->db, p->conf, change, &d);
     if (status == ST_OK && action_confirmed(p, &d, "event", &p->form) &&
         (status = events_apply(p->db, change, actor, &changed)) == ST_OK)
-        action_report(p, changed > 0, "%" PRId64 " %s", changed, d.words->done);
+        action_report(p, changed > 0, "%" PRId64 " %s%s", changed, d.words->done, d.scope);
     action_check_logged(p, actor);
     events_release(change);
     return status;
@@ -209,6 +209,10 @@ enum status action_events(struct page *p, const struct action *action, const cha
 
     if (value == NULL) {
         status = read_filter(p, action, &change.filter, &actor);
+        if (status == ST_DB_SQL) {
+            page_error(p, 400, "Invalid time", "Use the format 2026-12-31 18:00");
+            return ST_OK;
+        }
     } else {
         read_row(p, value, endpoint, &change.filter);
         action_actor(p, action, change.filter.ids, &actor);
@@ -257,7 +261,7 @@ enum status action_messages(struct page *p, const struct action *action, const c
         status = describe_messages(p->db, what, &filter, &selection, &d);
     if (status == ST_OK && action_confirmed(p, &d, page_terms(p)->message, &p->form) &&
         (status = messages_change(p->db, what, &filter, &selection, &actor, &changed)) == ST_OK)
-        action_report(p, changed > 0, "%" PRId64 " %s", changed, d.words->done);
+        action_report(p, changed > 0, "%" PRId64 " %s%s", changed, d.words->done, d.scope);
     action_check_logged(p, &actor);
     selection_release(&selection);
     return status;

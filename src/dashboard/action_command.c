@@ -36,14 +36,17 @@ static void add_output(struct page *p, struct child *child)
     buf_release(&child->output);
 }
 
-/* Adds an option if the form has a field of that name. */
-static void add_option(const struct page *p, struct child *child, const char *option)
+/* Adds an option if the form has a field of that name. It is one word, kept in argument, because a
+ * separate value must not look like an option. */
+static void add_option(const struct page *p, struct child *child, const char *option,
+                       struct buf *argument)
 {
     const char *value = fields_get(&p->form, option + strlen("--"));
 
+    buf_init(argument, PAGE_MAX);
     if (value != NULL) {
-        child_add(child, option);
-        child_add(child, value);
+        buf_format(argument, "%s=%s", option, value);
+        child_add(child, argument->data);
     }
 }
 
@@ -51,15 +54,21 @@ static void add_option(const struct page *p, struct child *child, const char *op
 static enum status run_child(struct page *p, const struct cmd *cmd, struct child *child,
                              const char *const *options, const char *argument)
 {
-    enum status status;
+    struct buf arguments[CHILD_ARGS_MAX] = {0};
+    enum status status = ST_OK;
 
-    for (; *options != NULL; options++)
-        add_option(p, child, *options);
+    for (int i = 0; options[i] != NULL && status == ST_OK; i++) {
+        add_option(p, child, options[i], &arguments[i]);
+        status = buf_status(&arguments[i], ST_NOMEM);
+    }
     child_add(child, "--");
     child_add(child, argument);
-    status = child_run(p, cmd, child);
+    if (status == ST_OK)
+        status = child_run(p, cmd, child);
     if (status == ST_OK)
         add_output(p, child);
+    for (size_t i = 0; i < ARRAY_LEN(arguments); i++)
+        buf_release(&arguments[i]);
     return status;
 }
 

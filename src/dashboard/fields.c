@@ -96,8 +96,12 @@ enum status fields_time(struct db *db, const char *text, int64_t *time)
     *time = 0;
     if (text == NULL)
         return ST_OK;
-    if (strstr(text, "+00") != NULL || !moment_read(text, clock_wall(), time))
+    /* Only PostgreSQL reads a link's microseconds. It would also guess at a date such as 01/02/03.
+     */
+    if (strspn(text, "0123456789") == 4 && strstr(text, "+00") != NULL)
         return events_parse_time(db, text, time);
+    if (!moment_read(text, clock_wall(), time))
+        return ST_DB_SQL;
     *time = *time > 0 ? *time * EVENTS_SECOND : 1;
     return ST_OK;
 }

@@ -173,6 +173,7 @@ class OwnSink(Case):
     def test_checked_rows_keep_the_lists_filter(self):
         self.press("outbox?state=dead-lettered&cause=500", "Skip selected")
         self.assertRegex(self.actions()[0], "^outbox skip m1 --state dead-lettered --cause 500$")
+        self.assertEqual(self.queue(), [("mail", "pending")])
 
     def test_retry(self):
         for to in "reviews?endpoint=crm", "outbox?sink=crm":

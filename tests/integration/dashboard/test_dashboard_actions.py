@@ -39,17 +39,22 @@ class Actions(ActionCase):
         self.do(deed="skip", note="no id", id="shop ")
         self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL"), 1)
 
+    def test_an_ambiguous_date_selects_nothing(self):
+        self.dead_events("a")
+        self.assertIn("Invalid time", self.do(400, deed="skip-all", note="x", yes="1", since="01/02/03").texts)
+        self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL"), 1)
+
     def test_fetching_for_a_route_needs_a_confirmation(self):
         api = Receiver(lambda r: (200, {}, b'{"data": [], "has_more": false}'))
         self.addCleanup(api.close)
         self.configure("api = {0}\napi_key = rk_test_shop\nforward = {0}/route\nrule = front".format(api.url))
         self.assertIn("nothing was sent", " ".join(self.do(deed="ask", id="shop").texts))
-        question = self.do(409, deed="ask", id="shop", since="5d", until="4d", type="a.b")
+        question = self.do(409, deed="ask", id="shop", since="5d", until="4d", type="--all")
         self.assertIn("applied twice", " ".join(question.texts))
         self.assertEqual(api.requests, [])
         self.assertIn("Finished", self.do(deed="ask", **hidden_fields(question)).texts)
         query = dict(urllib.parse.parse_qsl(api.requests[-1].path))
-        self.assertEqual((query["types[]"], round((int(query["created[lte]"]) - int(query["created[gte]"])) / 86400)), ("a.b", 1))
+        self.assertEqual((query["types[]"], round((int(query["created[lte]"]) - int(query["created[gte]"])) / 86400)), ("--all", 1))  # a value, not an option
 
     def test_variables_of_the_request(self):
         """Under FastCGI the process's environment names another database than the virtual host."""
