@@ -12,7 +12,7 @@ WITH home AS MATERIALIZED (
     FROM pg_class WHERE oid = ANY (ARRAY(SELECT to_regclass(unnest($tables::text[]))))
   HAVING count(*) FILTER (WHERE starts_with(relname, 'hookonce_')) > 0
 ), tables AS MATERIALIZED (
-  SELECT oid, relname, relkind, relrowsecurity, format('%s.%I', schema::regnamespace, relname) AS full_name
+  SELECT oid, relname, relkind, relowner, relrowsecurity, format('%s.%I', schema::regnamespace, relname) AS full_name
     FROM home, pg_class WHERE relname = ANY ((SELECT $tables::name[])::name[]) AND relnamespace = schema
 ), function_grants AS MATERIALIZED (
   SELECT proname, grantee FROM home, pg_proc, aclexplode(proacl)
@@ -157,6 +157,8 @@ SELECT 'database', 0, 0, 0,
                  CASE WHEN NOT has_schema_privilege(role, schema, 'USAGE') THEN 'USAGE on the schema' END),
        CASE WHEN locked_out
             THEN format('as the database''s owner, run this SQL: GRANT CONNECT ON DATABASE %I TO %I;', current_database(), rolname)
+            WHEN EXISTS (SELECT FROM home, tables WHERE relowner <> owner)
+            THEN 'run hookonce migrate as a superuser, such as postgres: a table does not belong to the inbox''s owner, whose pg_dump may fail'
             ELSE format('as the tables'' owner, run psql -v %s=%s -v schema=%s -f db/roles.sql',
                         CASE WHEN works THEN 'role' ELSE 'responder' END,
                         CASE WHEN rolname ~ '^[\w.-]+$' THEN rolname::text ELSE quote_literal(rolname) END,

@@ -78,6 +78,7 @@ class Owners(hook.Case):
         self.migrate_as_1_8()
         self.run_as(self.admin, "GRANT SELECT ON hookonce_exemptions TO " + monitor)
         self.assertRegex(self.migrate(self.shop).stderr, r"pg_dump.*table hookonce_exemptions \(%s\).*as a superuser" % self.admin)
+        self.assertIn("run hookonce migrate as a superuser", " ".join(self.hookonce("causes", code=None).stdout.split()))
         self.assertNotIn("nothing to do", self.migrate(self.admin).stdout)
         self.assertHandedOver(self.admin)
         self.assertEqual(self.site.one("SELECT has_table_privilege('%s', 'hookonce_exemptions', 'SELECT')" % monitor), "t")
