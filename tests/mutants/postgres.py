@@ -26,7 +26,7 @@ MUTANTS = {
         ("deferred constraints have no time limit", [("src/postgres/db.c", "SET CONSTRAINTS ALL IMMEDIATE", "SELECT 1")],
          ["database/test_timeouts.py::Commit::test_deferred_trigger_has_the_time_limit"]),
         ("an abandoned backend keeps its locks", [("src/postgres/db_abandon.c", "pg_terminate_backend(pid)", "pid")], ["database/test_timeouts.py::Abandoned::test_least_privilege"]),
-        ("read-only: an open session misses the change", [("src/postgres/db_read_only.c", "before_commit->sql = db_read_only_watch_sql;", "")],
+        ("read-only: an open session misses the change", [("src/postgres/db_read_only_steps.c", "before_commit->sql = db_read_only_watch_sql;", "")],
          ["database/test_read_only.py::Socket::test_database"]),
     ),
     2: (

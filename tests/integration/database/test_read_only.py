@@ -45,6 +45,7 @@ def two_events(n):
 
 class Site(hook.Case):
     """Stripe's payments get 503 in an outage, and GitHub's pushes go to the spool."""
+    warm = 0  # responders so far
 
     def setUp(self):
         self.name, self.dir = server.create(), tempfile.mkdtemp(dir="/var/tmp")
@@ -78,8 +79,9 @@ class Site(hook.Case):
         hook.wait_for(lambda: postgres.Connection(server.url("postgres", user="postgres")).run("SHOW " + SETTING) == [(value or "off",)])
 
     def warm_responder(self):
-        """Its session is open, and has prepared its statements."""
-        r, self.warm = self.responder(), getattr(self, "warm", 0) + 1
+        """Its session is open, and has prepared its statements. It shares no circuit breaker, which would prevent a batch."""
+        r = self.responder(TMPDIR=tempfile.mkdtemp(dir=self.dir))
+        self.warm += 1
         for n in range(3):
             self.assertAnswer(r.request(*pay("warm%d_%d" % (self.warm, n))), 200, "processed")
         return r

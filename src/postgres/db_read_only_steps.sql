@@ -1,5 +1,5 @@
--- The statements of db_read_only.h. BEGIN READ WRITE has overruled default_transaction_read_only, and
--- they make the transaction read-only after all.
+-- The statements of db_read_only_steps.h. BEGIN READ WRITE has overruled default_transaction_read_only,
+-- and they make the transaction read-only after all.
 -- ALTER DATABASE reaches only new sessions, so a database's setting is read from the catalogue. A
 -- server's setting reaches every session when the configuration is reloaded.
 
@@ -64,6 +64,3 @@ SELECT CASE WHEN
             -- include: db_read_only_source
             IN ('database', 'global', 'configuration file', 'command line')
             THEN set_config('transaction_read_only', 'on', true) END
-
--- name: db_read_only_transaction
-SELECT current_setting('transaction_read_only')::boolean::integer
