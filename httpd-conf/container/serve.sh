@@ -61,4 +61,4 @@ prepare_spool
 print_logins >"$runtime/users"
 export HOOKONCE_SERVE_KEEP_USER=1 # also as uid 0, whoever owns a mounted configuration
 exec $hookonce serve --raw-log --port "${PORT:-8080}" --listen "$(print_addresses)" --logins "$runtime/users" \
-    --purge "${HOOKONCE_PURGE_OPTIONS:-}"
+    --purge="${HOOKONCE_PURGE_OPTIONS:-}"

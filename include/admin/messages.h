@@ -72,8 +72,10 @@ enum status messages_count_states(struct db *db, enum message_action action,
                                   const struct selection *selection,
                                   struct db_rows **rows) MUST_CHECK;
 
-/* Returns one value: the sinks that an action concerns, or NULL if no selected message waits for
- * several. For a filter without a sink. The caller frees the rows. */
+enum { MESSAGES_SINKS, MESSAGES_BESIDE_DEAD };
+/* Returns one row: the sinks that an action concerns, or NULL if no selected message waits for
+ * several; and how many of those deliveries are under way beside a dead letter. For a filter
+ * without a sink. The caller frees the rows. */
 enum status messages_name_sinks(struct db *db, const struct message_filter *filter,
                                 const struct selection *selection,
                                 struct db_rows **rows) MUST_CHECK;

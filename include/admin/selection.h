@@ -35,6 +35,10 @@ void selection_release(struct selection *selection);
 enum status selection_resolve_scopes(struct db *db, const char *ids, const char *scopes,
                                      struct db_rows **rows) MUST_CHECK;
 
+/* Returns one value: the sinks of the messages whose ids are the lines, separated by spaces. The
+ * caller frees the rows. */
+enum status selection_find_sinks(struct db *db, const char *ids, struct db_rows **rows) MUST_CHECK;
+
 enum ids_kind { IDS_MESSAGES, IDS_EVENTS };
 /* Counts the stored events or messages, in any state, whose id is one of the lines. */
 enum status known_ids_count(struct db *db, enum ids_kind kind, const char *lines,

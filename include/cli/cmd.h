@@ -151,6 +151,8 @@ const struct cmd *cmd_subcommand(const struct cmd *cmd, int n);
 const char *cmd_verb(const struct cmd *subcommand);
 /* Returns the subcommand with that verb or alias, or cmd itself. */
 const struct cmd *cmd_find_verb(const struct cmd *cmd, const char *verb);
+/* Returns whether the command is an operator's change. */
+bool cmd_is_action(const struct cmd *cmd) MUST_CHECK;
 /* Returns whether a command runs although it makes no use of an option, or of one of its values. An
  * action does so only if the option is harmless: it could otherwise change more than was asked. */
 bool cmd_may_ignore(const struct cmd *cmd, const struct cmd_option *o) MUST_CHECK;

@@ -12,6 +12,7 @@ struct ids {
     struct buf lines;  /* an id on each; data is NULL without arguments, and "" if none is named */
     struct buf scopes; /* a line for each id, as selection_resolve_scopes describes */
     bool scoped;       /* some row may have named its event's endpoint, or its message's sink */
+    bool has_others;   /* some id is not from a row that shows a dead letter */
     char sink[CONF_ENDPOINT_MAX + 1]; /* holds the result of ids_choose_sink */
 };
 
@@ -21,9 +22,8 @@ enum status ids_read(struct command *c, enum ids_kind kind, struct ids *ids) MUS
 void ids_release(struct ids *ids);
 
 /* Keeps an action on messages to the sink that their rows name. With a *sink, removes the rows of
- * other sinks. Otherwise sets it to that of the rows, or reports that they differ. conf may be
- * NULL. */
-enum status ids_choose_sink(const struct conf *conf, struct ids *ids, const char **sink) MUST_CHECK;
+ * other sinks. Otherwise sets it to that of the rows, or reports that they differ. */
+enum status ids_choose_sink(const struct command *c, struct ids *ids, const char **sink) MUST_CHECK;
 
 /* Reports that the ids name nothing that meets the requirement, or that d's notes exclude all that
  * does. Returns ST_REFUSED. */

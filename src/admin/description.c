@@ -456,6 +456,10 @@ enum status describe_messages(struct db *db, enum message_action action,
     if (status == ST_OK && action == MESSAGES_SKIP && filter->sink == NULL &&
         !filter->only_forwards)
         status = messages_name_sinks(db, filter, selection, &sinks);
+    if (sinks != NULL)
+        add_count(
+            d, true, db_number(sinks, 0, MESSAGES_BESIDE_DEAD),
+            "not dead-lettered for another sink, but skipped there too: select one sink to prevent that");
     name_scope(sinks, "for", d);
     if (status != ST_OK || action == MESSAGES_SKIP)
         return status;

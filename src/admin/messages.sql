@@ -99,8 +99,9 @@ AND (published_at BETWEEN $selected_at::timestamptz AND clock_timestamp()) IS NO
 -- name: deliveries_taken
 -- with: filters
 -- A relation of the deliveries of the messages $ids, an array. taken: the delivery matches the filters.
-(SELECT message_id, q.sink, ($states::text IS NULL OR state = ANY (string_to_array($states, ' ')))
-                            AND ($cause::text IS NULL OR :message_cause_filter IS TRUE) AS taken
+(SELECT message_id, q.sink, state,
+        ($states::text IS NULL OR state = ANY (string_to_array($states, ' ')))
+        AND ($cause::text IS NULL OR :message_cause_filter IS TRUE) AS taken
    FROM unnest($ids::text::bigint[]) AS chosen (id),
         LATERAL (SELECT * FROM hookonce_queue_states WHERE message_id = chosen.id OFFSET 0) AS q)
 
@@ -118,9 +119,12 @@ SELECT NULL, array_agg(id) FROM (SELECT unnest($ids::text::bigint[]) EXCEPT SELE
 
 -- name: messages_sinks
 -- with: filters
--- The sinks for which the messages $ids are taken, if any of them waits for several; else null.
-SELECT CASE WHEN max(sinks) > 1 THEN string_agg(DISTINCT sink, ', ' ORDER BY sink) END
-  FROM (SELECT *, count(*) OVER (PARTITION BY message_id) AS sinks FROM :deliveries_taken AS d) AS d
+-- The sinks for which the messages $ids are taken, if any of them waits for several; else null. Also counts the
+-- deliveries among them that are still under way, although their message is listed as a dead letter.
+SELECT CASE WHEN max(sinks) > 1 THEN string_agg(DISTINCT sink, ', ' ORDER BY sink) END,
+       count(*) FILTER (WHERE has_dead_letter AND state <> 'resting')
+  FROM (SELECT *, count(*) OVER message AS sinks, bool_or(state = 'resting') OVER message AS has_dead_letter
+          FROM :deliveries_taken AS d WINDOW message AS (PARTITION BY message_id)) AS d
  WHERE taken
 
 -- name: messages_states

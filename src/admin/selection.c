@@ -45,6 +45,11 @@ enum status selection_resolve_scopes(struct db *db, const char *ids, const char 
     return sql_query(db, SQL(selection_scopes, .ids = TEXT(ids), .scopes = TEXT(scopes)), rows);
 }
 
+enum status selection_find_sinks(struct db *db, const char *ids, struct db_rows **rows)
+{
+    return sql_query(db, SQL(selection_sinks, .ids = TEXT(ids)), rows);
+}
+
 static const char known_events_sql[] =
     "SELECT count(*) FROM :stored_endpoints AS e\n"
     " CROSS JOIN unnest(string_to_array($1, E'\\n')) AS given (event_id)\n"

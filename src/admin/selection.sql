@@ -33,3 +33,10 @@ SELECT coalesce(array_agg(chosen || ' ' || given_id), '{}')
            AND (SELECT bool_or(sink = ANY (names)) FROM outbox
                  WHERE (source_provider, source_endpoint, source_event_id) = (e.provider, e.endpoint, given_id) AND sink IS NOT NULL)),
        names[cardinality(names):])) AS chosen
+
+-- name: selection_sinks
+-- The sinks that the messages $ids wait for, or were delivered to.
+SELECT coalesce(string_agg(DISTINCT name, ' '), '')
+  FROM outbox AS o,
+       LATERAL (SELECT sink FROM hookonce_queue WHERE message_id = o.id UNION ALL SELECT unnest(delivered_to)) AS sinks (name)
+ WHERE idempotency_key IN (SELECT unnest(string_to_array($ids, E'\n')))

@@ -3,7 +3,6 @@
 #include "common/buf.h"
 #include "common/charset.h"
 #include "common/transcode.h"
-#include "conf/tenant.h"
 
 #include <ctype.h>
 #include <json-c/json_tokener.h>
@@ -14,6 +13,7 @@ struct id_list {
     const char *const *titles; /* of the id's column or member, best first; ends with NULL */
     const char *scope_title;   /* of the column or member with the endpoint or sink */
     struct buf ids, scopes;    /* as in struct ids */
+    bool has_others;           /* likewise */
     /* Without a header, "a,b" is either a row that begins with the id a, or one id. */
     struct buf whole_lines; /* the ids if each line is one id */
     struct buf ambiguous;   /* the whole lines that could also be rows */
@@ -60,30 +60,50 @@ static void add_scope(struct buf *scopes, const struct cell *cell)
     buf_text(scopes, "\n");
 }
 
-/* scope: that of the object around the value; may be NULL. */
-static bool add_json(struct json_object *value, const char *scope, struct id_list *list)
+/* Returns whether a cell is the state of a dead letter, as a table or JSON has it. */
+static bool is_dead_state(const char *at, size_t len)
+{
+    static const char *const names[] = {"dead-lettered", "resting"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (len == strlen(names[i]) && memcmp(at, names[i], len) == 0)
+            return true;
+    }
+    return false;
+}
+
+static const char *member_text(struct json_object *object, const char *name)
+{
+    return json_object_get_string(json_object_object_get(object, name));
+}
+
+/* scope, state: those of the object around the value; may be NULL. */
+static bool add_json(struct json_object *value, const char *scope, const char *state,
+                     struct id_list *list)
 {
     struct json_object *member = NULL;
     const char *id;
 
     if (json_object_is_type(value, json_type_array)) {
         for (size_t i = 0; i < json_object_array_length(value); i++) {
-            if (!add_json(json_object_array_get_idx(value, i), scope, list))
+            if (!add_json(json_object_array_get_idx(value, i), scope, state, list))
                 return false;
         }
         return true;
     }
     if (json_object_is_type(value, json_type_object)) {
-        const char *own = json_object_get_string(json_object_object_get(value, list->scope_title));
+        const char *own = member_text(value, list->scope_title);
 
         for (const char *const *title = list->titles; *title != NULL && member == NULL; title++)
             member = json_object_object_get(value, *title);
-        return member != NULL && add_json(member, own != NULL ? own : scope, list);
+        return member != NULL &&
+               add_json(member, own != NULL ? own : scope, member_text(value, "state"), list);
     }
     id = json_object_get_string(value);
     if (id == NULL || strchr(id, '\n') != NULL)
         return false;
     id_list_add(&list->ids, id, strlen(id));
+    list->has_others |= state == NULL || !is_dead_state(state, strlen(state));
     if (id[0] != '\0')
         add_scope(&list->scopes,
                   scope != NULL ? &(struct cell){scope, strlen(scope), false} : NULL);
@@ -100,7 +120,7 @@ static bool parse_json(const char *text, struct id_list *list)
     while (good && text < end) {
         struct json_object *value = json_tokener_parse_ex(tokener, text, (int)(end - text) + 1);
 
-        good = value != NULL && add_json(value, NULL, list);
+        good = value != NULL && add_json(value, NULL, NULL, list);
         json_object_put(value);
         text += json_tokener_get_parse_end(tokener);
     }
@@ -258,6 +278,17 @@ static int skip_row(const char **cursor, char separator)
     return count;
 }
 
+static bool shows_dead_letter(const char *row, char separator)
+{
+    struct cell cell;
+    bool more;
+
+    do
+        more = read_cell(&row, separator, &cell);
+    while (more && !is_dead_state(cell.at, cell.len));
+    return is_dead_state(cell.at, cell.len);
+}
+
 /* A table of hookonce may have lost its header to grep. The endpoint or sink is then the third or
  * the second cell of a row, if either is one at all. */
 static void add_guessed_scope(struct buf *scopes, const char *row, char separator)
@@ -285,8 +316,10 @@ static void add_bare_row(const char **cursor, struct id_list *list)
     if (!id.quoted)
         id.len = strcspn(id.at, SEPARATORS " \n");
     add_cell(&list->ids, &id);
-    if (id.len > 0)
+    if (id.len > 0) {
         add_guessed_scope(&list->scopes, line.at, separator);
+        list->has_others |= !shows_dead_letter(line.at, separator);
+    }
     add_cell(&list->whole_lines, id.quoted ? &id : &line);
     if (!id.quoted && id.len < line.len)
         add_cell(&list->ambiguous, &line);
@@ -296,6 +329,7 @@ static void add_row(const char **cursor, const struct layout *layout, struct id_
 {
     const struct cell id = cell_at(*cursor, layout->separator, layout->column);
     const struct cell scope = cell_at(*cursor, layout->separator, layout->scope);
+    const bool is_dead = shows_dead_letter(*cursor, layout->separator);
     /* A narrow hookonce table has errors on lines of their own. */
     const bool is_remark = skip_row(cursor, layout->separator) == 1 && layout->separator == ' ';
 
@@ -303,6 +337,7 @@ static void add_row(const char **cursor, const struct layout *layout, struct id_
         return;
     add_cell(&list->ids, &id);
     add_scope(&list->scopes, &scope);
+    list->has_others |= !is_dead;
 }
 
 static void parse_table(const char *text, struct id_list *list)
@@ -345,6 +380,7 @@ static const char *const scope_titles[] = {[IDS_EVENTS] = "endpoint", [IDS_MESSA
 /* Adds lines of ids that have no scope. */
 static void add_bare_ids(struct ids *ids, const char *lines)
 {
+    ids->has_others = true;
     id_list_add(&ids->lines, lines, strlen(lines));
     for (const char *at = lines; *at != '\0'; at = next_line(at))
         add_scope(&ids->scopes, NULL);
@@ -417,6 +453,7 @@ static enum status add_list(struct db *db, enum ids_kind kind, const struct id_l
     } else if (list->ids.len > 0) {
         id_list_add(&ids->lines, list->ids.data, list->ids.len);
         buf_add(&ids->scopes, list->scopes.data, list->scopes.len);
+        ids->has_others |= list->has_others;
         ids->scoped |= strspn(list->scopes.data, SCOPE_ANY "\n") < list->scopes.len;
     }
     return status;
@@ -448,7 +485,7 @@ enum status ids_read(struct command *c, enum ids_kind kind, struct ids *ids)
 {
     enum status status = ST_OK;
 
-    ids->scoped = false;
+    ids->scoped = ids->has_others = false;
     buf_init(&ids->lines, IDS_MAX);
     buf_init(&ids->scopes, IDS_MAX);
     if (c->count > 0)
@@ -470,71 +507,6 @@ void ids_release(struct ids *ids)
 {
     buf_release(&ids->lines);
     buf_release(&ids->scopes);
-}
-
-/* Returns the sink that a scope names, in out; or NULL. Only the configuration confirms a guess. */
-static const char *sink_of_scope(const struct conf *conf, const char *scope,
-                                 char out[CONF_ENDPOINT_MAX + 1])
-{
-    for (size_t len;; scope += len + 1) {
-        len = strcspn(scope, " \n");
-        snprintf(out, CONF_ENDPOINT_MAX + 1, "%.*s", (int)len, scope);
-        if (scope[len] != ' ')
-            return strcmp(out, SCOPE_ANY) != 0 ? out : NULL;
-        if (conf_sink(conf, out) != NULL)
-            return out;
-    }
-}
-
-/* Returns whether the id of the line is a forward's. A forward has only one sink. */
-static bool is_forward(const char *line)
-{
-    char id[IDS_FORWARD_MAX], event[IDS_FORWARD_MAX];
-
-    snprintf(id, sizeof(id), "%.*s", (int)strcspn(line, "\n"), line);
-    return ids_event_of_forward(id, event, sizeof(event));
-}
-
-/* Removes the ids whose rows name another sink. */
-static void keep_sink(const struct conf *conf, const char *sink, struct ids *ids)
-{
-    const char *scope = ids->scopes.data, *next;
-    char name[CONF_ENDPOINT_MAX + 1], *to = ids->lines.data;
-
-    for (const char *id = ids->lines.data; *id != '\0'; id = next, scope = next_line(scope)) {
-        const char *own = sink_of_scope(conf, scope, name);
-
-        next = next_line(id);
-        if (own == NULL || tenant_same_section(own, sink))
-            to = (char *)memmove(to, id, (size_t)(next - id)) + (next - id);
-    }
-    to -= to > ids->lines.data && to[-1] == '\n';
-    *to = '\0';
-    ids->lines.len = (size_t)(to - ids->lines.data);
-}
-
-enum status ids_choose_sink(const struct conf *conf, struct ids *ids, const char **sink)
-{
-    const char *scope = ids->scopes.data;
-    char name[CONF_ENDPOINT_MAX + 1];
-    bool mixed = false;
-
-    if (ids->scoped && *sink != NULL)
-        keep_sink(conf, *sink, ids);
-    if (!ids->scoped || *sink != NULL)
-        return ST_OK;
-    for (const char *id = ids->lines.data; *id != '\0'; id = next_line(id)) {
-        const char *own = is_forward(id) ? NULL : sink_of_scope(conf, scope, name);
-
-        if (own != NULL && *sink == NULL)
-            *sink = strcpy(ids->sink, own);
-        mixed |= own == NULL || strcmp(own, *sink) != 0;
-        scope = next_line(scope);
-    }
-    if (mixed && *sink != NULL)
-        return cmd_fail(ST_USAGE, "only some rows are for the sink %s: select one sink with --sink",
-                        *sink);
-    return ST_OK;
 }
 
 enum status ids_none(const struct command *c, const struct description *d, const char *noun,

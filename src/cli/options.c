@@ -70,9 +70,14 @@ const struct cmd *cmd_find_verb(const struct cmd *cmd, const char *verb)
     return cmd;
 }
 
+bool cmd_is_action(const struct cmd *cmd)
+{
+    return (cmd->needs & (CMD_ACTION | CMD_DRY)) != 0;
+}
+
 bool cmd_may_ignore(const struct cmd *cmd, const struct cmd_option *o)
 {
-    return o->harmless || (cmd->needs & (CMD_ACTION | CMD_DRY)) == 0;
+    return o->harmless || !cmd_is_action(cmd);
 }
 
 const char *cmd_option_name(const struct cmd_option *o)

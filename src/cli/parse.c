@@ -156,7 +156,8 @@ static enum status find_directory(struct command *c)
 struct line {
     const struct cmd_option *options[CMD_ALL];
     const char *values[CMD_ALL];
-    bool overridden[CMD_ALL]; /* a later value has replaced a different one */
+    bool overridden[CMD_ALL];           /* a later value has replaced a different one */
+    const struct cmd_option *took_dash; /* its value was the word -; NULL: none */
     struct cmd_values repeated;
     int count;
     bool help;
@@ -368,6 +369,8 @@ static enum status read_line(const struct cmd *cmd, int argc, char **argv, struc
                             "write --%s=VALUE",
                             word, (int)strcspn(optarg, "="), optarg,
                             cmd_option_name(line->options[place]));
+        if (optarg == argv[optind - 1] && strcmp(optarg, "-") == 0)
+            line->took_dash = line->options[place];
         if (set_value(line, place, optarg != NULL ? optarg : "") != ST_OK)
             return ST_USAGE;
     }
@@ -386,6 +389,17 @@ static enum status check_overridden(const struct line *line, const struct comman
         cmd_warn("--%s is given more than once: only the last value is used", name);
     }
     return ST_OK;
+}
+
+/* With an empty variable, --note $REASON - takes the argument for piped ids. The action would then
+ * have no ids, and select everything. */
+static enum status check_dash(const struct line *line, const struct command *c)
+{
+    if (line->took_dash == NULL || c->count > 0 || c->cmd->args == NULL || !cmd_is_action(c->cmd))
+        return ST_OK;
+    return cmd_fail(ST_USAGE,
+                    "--%s needs a value, but - follows: if that is the value, write --%s=-",
+                    cmd_option_name(line->took_dash), cmd_option_name(line->took_dash));
 }
 
 /* Gives the command its own options, and reports those of the other verbs. */
@@ -479,7 +493,7 @@ enum status cmd_parse(const struct cmd *cmd, int argc, char **argv, struct comma
         c->args++;
         c->count--;
     }
-    if (check_overridden(&line, c) != ST_OK)
+    if (check_overridden(&line, c) != ST_OK || check_dash(&line, c) != ST_OK)
         return ST_USAGE;
     c->helped = line.help;
     if (c->helped) {

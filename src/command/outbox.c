@@ -126,8 +126,9 @@ static enum status confirm_and_change(struct command *c, enum message_action act
     return ST_OK;
 }
 
-/* Only the configuration says which messages a sink takes, so a retry for one sink needs it. */
-static enum status check_sink(struct command *c, enum message_action action)
+/* Only the configuration says which messages a sink takes, so a retry for one sink needs it.
+ * of_rows: the sink is that of piped rows, which show that it takes them. */
+static enum status check_sink(struct command *c, enum message_action action, bool of_rows)
 {
     const char *sink = c->value[OUTBOX_SINK];
     enum status status = ST_OK;
@@ -140,7 +141,7 @@ static enum status check_sink(struct command *c, enum message_action action)
         cmd_ignored(c, "config", "with --database");
     if (sink != NULL && c->conf == NULL && c->config != NULL)
         status = cmd_conf(c->config, CONF_NO_SECRETS, &c->conf);
-    if (status != ST_OK || sink == NULL || conf_sink(c->conf, sink) != NULL)
+    if (status != ST_OK || sink == NULL || of_rows || conf_sink(c->conf, sink) != NULL)
         return status;
     if (c->conf == NULL)
         return cmd_fail(ST_USAGE, "with --database, give --config too: it defines the %s %s",
@@ -172,20 +173,31 @@ static enum status change_messages(struct command *c, enum message_action action
     return status;
 }
 
-/* The sink that piped rows name counts as if it were given with --sink. */
+/* A message is listed as a dead letter if it is one for any sink. Rows of nothing else are meant
+ * for those sinks. A resend is for all that have had the message. */
+static bool means_dead_letters(const struct command *c, const struct ids *ids)
+{
+    return c->piped && !ids->has_others && !c->aliased && !terms_of(c)->only_forwards &&
+           c->value[OUTBOX_SINK] == NULL && c->value[OUTBOX_STATE] == NULL;
+}
+
+/* The sink or the state that piped rows show counts as if it were given as an option. */
 static enum status run_action(struct command *c, enum message_action action)
 {
-    const char *given = c->value[OUTBOX_SINK];
+    const char *sink = c->value[OUTBOX_SINK], *states = c->value[OUTBOX_STATE];
     struct ids ids;
     enum status status = ids_read(c, IDS_MESSAGES, &ids);
 
     if (status == ST_OK && !terms_of(c)->only_forwards)
-        status = ids_choose_sink(c->conf, &ids, &c->value[OUTBOX_SINK]);
+        status = ids_choose_sink(c, &ids, &c->value[OUTBOX_SINK]);
+    if (means_dead_letters(c, &ids))
+        c->value[OUTBOX_STATE] = "resting";
     if (status == ST_OK)
-        status = check_sink(c, action);
+        status = check_sink(c, action, sink == NULL);
     if (status == ST_OK)
         status = change_messages(c, action, ids.lines.data);
-    c->value[OUTBOX_SINK] = given;
+    c->value[OUTBOX_SINK] = sink;
+    c->value[OUTBOX_STATE] = states;
     ids_release(&ids);
     return status;
 }

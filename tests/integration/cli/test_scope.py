@@ -86,6 +86,25 @@ class Sinks(Case):
             self.assertEqual(self.db.one("SELECT command FROM hookonce_actions ORDER BY id DESC"), "outbox skip - --sink crm")
             self.dead_for_crm()
 
+    def test_rows_of_dead_letters(self):
+        self.dead_for_crm()
+        for form, text in self.forms("outbox", "--state", "dead-lettered").items():
+            self.assertEqual(self.hookonce("outbox", "skip", "-", "--yes", input=text).stdout, "1 skipped for crm\n", form)
+            self.assertEqual(self.sent(), ["/mail"], form)
+            self.dead_for_crm()
+
+    def test_rows_keep_their_sink_without_a_configuration(self):
+        self.dead_for_crm()
+        row = self.forms("outbox", "--sink", "crm")["without its header"]
+        for verb, state in ("retry", "waiting"), ("skip", "skipped"):
+            self.hookonce("outbox", verb, "-", "--yes", "--database", self.db.url, input=row)
+            self.assertEqual(self.states(), {"crm": state, "mail": "waiting"})
+
+    def test_an_empty_note_does_not_take_the_dash(self):
+        self.dead_for_crm()
+        self.assertIn("--note needs a value", self.hookonce("outbox", "skip", "--note", "-", "--yes", input="m2", code=2).stderr)
+        self.hookonce("outbox", "skip", "m1", "--note", "-", "--yes")
+
     def test_rows_of_several_sinks(self):
         self.dead_for_crm()
         both = self.hookonce("outbox", "show", "m1", "--json").stdout

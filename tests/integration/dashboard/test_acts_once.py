@@ -170,6 +170,11 @@ class OwnSink(Case):
         self.press("outbox?sink=mail", "Skip selected")
         self.assertEqual(self.queue(), [("crm", "dead")])
 
+    def test_a_dead_letter_s_row_asks_before_it_takes_another_sink(self):
+        answer = self.post(**self.form("outbox", "Skip selected", note="unwanted"))
+        self.assertEqual((answer.status, self.queue()), (409, [("crm", "dead"), ("mail", "pending")]))
+        self.assertIn(b"will never be sent for crm, mail", answer.body)
+
     def test_checked_rows_keep_the_lists_filter(self):
         self.press("outbox?state=dead-lettered&cause=500", "Skip selected")
         self.assertRegex(self.actions()[0], "^outbox skip m1 --state dead-lettered --cause 500$")
