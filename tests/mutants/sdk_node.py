@@ -13,7 +13,7 @@ MUTANTS = {
         ("Node does not read the mark back", [(PROTOCOL, "if (!isStored) throw", "if (false) throw")],
          [SQLITE + "test_the_mark_is_read_back"]),
         ("Node trusts a library's COMMIT", [(PROTOCOL, "if (together && isNew) this", "if (isNew) this")], [MISUSE + "test_postgresql"]),
-        ("Node confirms a list of queries that have not run", [(ONCE, "if (Array.isArray(result))", "if (false)")], [MISUSE + "test_postgresql"]),
+        ("Node confirms a list of queries that have not run", [(ONCE, "elementsOf(result)", "[]")], [MISUSE + "test_postgresql"]),
         ("Node accepts MyISAM", [(PROTOCOL, '"1196"', '"0"')], [MYSQL2 + "test_myisam_marks_are_refused"]),
         ("Node confirms unfinished work", [(PROTOCOL, "!ids.includes(this.unfinished) ||", "true ||")],
          [MYSQL2 + "test_failed_work_that_has_committed_waits_for_the_operator"]),

@@ -60,17 +60,33 @@ function adapterFor(db, dedicated) {
 }
 
 /**
- * Awaits the work's result and, if that is a list, the promises in it: only that runs a query of postgres.js. An ORM's
- * statement is no Promise, and would run again each time it is awaited. Work that returns at once cannot have awaited it.
+ * The elements of a list and of the lists in it; none if the value is no list.
+ * @param {unknown} value
+ * @returns {any[]}
+ */
+function elementsOf(value) {
+  return Array.isArray(value) ? value.flat(8) : [];
+}
+
+/**
+ * An ORM's statement is no Promise, and runs each time it is awaited. Work that returns at once cannot have awaited it.
+ * @param {unknown} returned
+ */
+function refuseStatements(returned) {
+  const elements = elementsOf(returned);
+  if (!elements.some((each) => typeof each?.then === "function" && !(each instanceof Promise))) return;
+  for (const each of elements) if (each instanceof Promise) each.catch(() => {}); // they may fail because of the rollback
+  throw new TypeError("hookonce: the work has returned a list of statements that have not run; await or run each of them");
+}
+
+/**
+ * Awaits the work's result and, if that is a list, the promises in it: only that runs a query of postgres.js.
  * @param {unknown} returned
  */
 async function complete(returned) {
-  if (Array.isArray(returned) && returned.some((each) => typeof each?.then === "function" && !(each instanceof Promise))) {
-    for (const each of returned) if (each instanceof Promise) each.catch(() => {}); // they may fail because of the rollback
-    throw new TypeError("hookonce: the work has returned a list of statements that have not run; await each of them");
-  }
+  refuseStatements(returned);
   const result = await returned;
-  if (Array.isArray(result)) await Promise.all(result.filter((each) => each instanceof Promise));
+  await Promise.all(elementsOf(result).filter((each) => each instanceof Promise));
   return result;
 }
 
@@ -96,6 +112,7 @@ function checked(work, adapter, response) {
     const result = work(tx);
     if (result instanceof Promise) result.catch(() => {}); // its next statement fails, because the transaction has ended
     if (typeof result?.then === "function") throw notSynchronous();
+    refuseStatements(result);
     refuseResponse(result);
   };
 }

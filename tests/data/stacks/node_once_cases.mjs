@@ -121,7 +121,7 @@ function asynchronousCases(library, name) {
   test("an async function may return a list of queries too, and their error fails the attempt", { skip: !name.startsWith("postgresJs") }, async () => {
     const key = unique();
     await assert.rejects(apply(forward(key), async (tx) => [order(tx, key), order(tx, null)]), /null value/);
-    await apply(forward(key), async (tx) => [order(tx, key), order(tx, key)]);
+    await apply(forward(key), async (tx) => [order(tx, key), [order(tx, key)]]);
     assert.deepEqual(await stored(key), [2, 1]);
   });
 
