@@ -80,20 +80,35 @@ static enum status store_once(struct db *db, struct store_state *state, struct r
     return status;
 }
 
+/* A standby, or a database that was made read-only, is an outage although it accepts connections.
+ */
+static bool is_read_only(const struct db *db, enum status status)
+{
+    return status == ST_DB_LOST && db_failed_with(db, "25006");
+}
+
+static void note_outage(struct store_state *state, const struct request *r, bool is_down)
+{
+    if (!is_down)
+        state->down_since = 0;
+    else if (state->down_since == 0)
+        state->down_since = r->began;
+}
+
 static enum status connect_and_store(struct db *db, struct store_state *state, struct request *r)
 {
     enum status status = db_ready(db);
 
-    if (status != ST_OK && state->down_since == 0)
-        state->down_since = r->began;
-    if (status != ST_OK)
+    if (status != ST_OK) {
+        note_outage(state, r, true);
         return status;
-    state->down_since = 0;
+    }
     wake_hold_workers(db, true); /* some receipts are committed first, and then applied here */
     db_obey_read_only(db, true);
     status = store_once(db, state, r);
     db_obey_read_only(db, false);
     wake_hold_workers(db, false);
+    note_outage(state, r, is_read_only(db, status));
     r->losses += status == ST_DB_LOST;
     return status;
 }
@@ -142,6 +157,9 @@ enum status store(struct db *db, struct store_state *state, struct request *r)
 
         r->tries++;
         status = connect_and_store(db, state, r);
+        /* A last try that ran out of time would hide this cause behind a timeout. */
+        if (is_read_only(db, status) && clock_left(deadline) < STORE_MS)
+            break;
         if (!try_again(state, r, status, deadline) ||
             (r->limits != NULL && !r->limits->allows_retry(r->limits->self, &pause)))
             break;

@@ -2,7 +2,7 @@
 
 #include "common/clock.h"
 #include "common/digest.h"
-#include "postgres/db.h"
+#include "postgres/db_read_only.h"
 #include "postgres/queue.h"
 #include "sites/breaker.h"
 #include "store_or_spool.h"
@@ -41,7 +41,7 @@ static enum status ping_database(struct site *site, int timeout_ms)
     db_until(site->db, clock_ms() + timeout_ms);
     status = db_ready(site->db);
     if (status == ST_OK)
-        status = db_query(site->db, "SELECT 1", NULL, NULL);
+        status = db_require_writable(site->db);
     if (status == ST_OK && site->conf->drain_ms > 0)
         queue_note_healthz(site->db);
     breaker_cancel(&breaker);

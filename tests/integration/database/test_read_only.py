@@ -132,9 +132,10 @@ class Rules:
     def test_session_that_began_while_it_was_read_only(self):
         self.set_database()
         r = self.responder()
-        self.assertAnswer(r.request(hook.variables(method="GET", path="/healthz")), 200)
+        self.assertAnswer(r.request(hook.variables(method="GET", path="/healthz")), 200, "spooling")
         self.assertTrue(self.findings())
         self.set_database(None)
+        self.assertAnswer(r.request(hook.variables(method="GET", path="/healthz")), 200, "healthy")
         self.warm_responder()
         answer = r.request(*pay(1))
         self.assertAnswer(answer, 200, "processed")
@@ -186,6 +187,16 @@ class Socket(Rules, Site):
                 for answer in responders[way].answers(requests):
                     self.assertRefused(answer)
         self.assertEqual((self.receipts(), self.admin.run("TABLE webhook_variants")), (before, []))
+
+    @hook.long
+    def test_without_a_spool(self):
+        """GitHub never retries, so its first delivery waits for the outage to end. Later ones must not block the responder too."""
+        self.write_conf("healthz = on", ENDPOINTS.replace("spool = off", "").replace("provider = github", "provider = github\npatience = 3s"))
+        r = self.warm_responder()
+        self.set_database()
+        self.assertAnswer(r.request(hook.variables(method="GET", path="/healthz")), 503)
+        self.assertRefused(r.request(*spool_case.push("push_1")))
+        hook.wait_for(lambda: "tries=" not in r.request(*spool_case.push("push_2")).log, 60, "a refusal without retries")
 
     def test_every_spelling_and_scope(self):
         for scope, value in ("DATABASE " + self.name, "'YES'"), ("DATABASE " + self.name, "1"), ("ROLE ALL", "true"):
