@@ -7,12 +7,14 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define USER_NAME_MAX    64
-#define USER_OF_SERVICES "hookonce" /* in the shipped units and scripts */
+#define USER_NAME_MAX 64
 
-/* Names the user of a file: the owner, or if root owns the file, the user named like the group.
- * A file that the group hookonce can read is the user hookonce's, whoever edits it. Returns false
+/* Names the user that the host's services run as, who owns their state directory. Returns false
  * if there is none. */
+bool user_of_services(char name[USER_NAME_MAX]) MUST_CHECK;
+/* Names the user of a file: the owner, or if root owns the file, the user named like the group.
+ * For root, /etc/hookonce.conf is the services' if they can read it, whoever edits it. Returns
+ * false if there is none. */
 bool user_of_file(const char *path, char name[USER_NAME_MAX]) MUST_CHECK;
 /* Switches to the user permanently, with groups and home directory. Returns false if the user is
  * unknown, or without the privilege. */

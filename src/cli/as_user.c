@@ -4,10 +4,10 @@
 #include "common/user.h"
 #include "conf/conf.h"
 
+#include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 static char **arguments;
@@ -23,21 +23,36 @@ void as_user_config(const char *path)
     config = path;
 }
 
-/* A copy of the configuration belongs to root's group. Nothing then shows who the services' user
- * is, so this applies only to the file and the user of a usual installation. */
-static bool has_lost_group(const char *path)
+/* Returns the group of the services' user, if that user cannot read the configuration; else NULL.
+ * Without a state directory, that user is only known for a file that has no other. */
+static const struct group *find_missing_group(const char *path)
 {
-    struct stat st;
+    char name[USER_NAME_MAX];
+    const struct passwd *user;
 
-    return geteuid() == 0 && strcmp(path, "/etc/hookonce.conf") == 0 && stat(path, &st) == 0 &&
-           st.st_uid == 0 && st.st_gid == 0 && getpwnam(USER_OF_SERVICES) != NULL;
+    if (geteuid() != 0 || strcmp(path, "/etc/hookonce.conf") != 0)
+        return NULL;
+    if (!user_of_services(name)) {
+        if (user_of_file(path, name))
+            return NULL;
+        snprintf(name, sizeof(name), "hookonce");
+    }
+    if (access(path, F_OK) != 0 || user_can_read(name, path))
+        return NULL;
+    user = getpwnam(name);
+    return user != NULL ? getgrgid(user->pw_gid) : NULL;
 }
 
-static void warn_of_group(const char *path)
+void as_user_check_group(void)
 {
-    cmd_warn("warning: %s lacks the services' group. Run sudo chgrp " USER_OF_SERVICES " %s && "
-             "sudo chmod 640 %s, and then sudo hookonce config, which checks the secrets' files",
-             path, path, path);
+    char found[CONF_PATH_MAX];
+    const char *path = conf_choose(config, found);
+    const struct group *group = find_missing_group(path);
+
+    if (group != NULL)
+        cmd_warn("warning: %s lacks the services' group. Run sudo chgrp %s %s && sudo chmod 640 "
+                 "%s, and then sudo hookonce config, which checks the secrets' files",
+                 path, group->gr_name, path, path);
 }
 
 void as_user_again(void)
@@ -48,20 +63,11 @@ void as_user_again(void)
     if (arguments == NULL || geteuid() != 0)
         return;
     path = conf_choose(config, found);
-    if (has_lost_group(path))
-        warn_of_group(path);
-    if (!user_of_file(path, name))
+    if (!user_of_file(path, name)) {
+        as_user_check_group();
         return;
+    }
     fflush(stdout);
     if (user_become(name))
         execv("/proc/self/exe", arguments);
-}
-
-void as_user_check_group(void)
-{
-    char found[CONF_PATH_MAX];
-    const char *path = conf_choose(config, found);
-
-    if (has_lost_group(path) && !user_can_read(USER_OF_SERVICES, path))
-        warn_of_group(path);
 }

@@ -182,6 +182,7 @@ static enum status print_conf(struct command *c)
     status = cmd_conf_quietly(c->config, CONF_ALL_SECRETS, &c->conf);
     if (status != ST_OK)
         return status;
+    as_user_check_group();
     read_as_service(conf_choose(c->config, found), &view);
     /* An error that only root has, such as a path that begins with ~/, does not count. */
     if (view.conf != NULL && conf_error_at(view.conf, 0) == NULL)
@@ -189,7 +190,6 @@ static enum status print_conf(struct command *c)
     else
         status = report(c->conf, &view);
     conf_free(view.conf);
-    as_user_check_group();
     return status;
 }
 

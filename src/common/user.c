@@ -11,25 +11,42 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static bool is_shared_with_services(const struct stat *st, const struct group *group)
+static bool copy_name(const struct passwd *user, char name[USER_NAME_MAX])
 {
-    return (st->st_mode & S_IRGRP) != 0 && strcmp(group->gr_name, USER_OF_SERVICES) == 0;
+    return user != NULL && snprintf(name, USER_NAME_MAX, "%s", user->pw_name) < USER_NAME_MAX;
 }
 
+bool user_of_services(char name[USER_NAME_MAX])
+{
+    struct stat st;
+
+    return stat("/var/lib/hookonce", &st) == 0 && st.st_uid != 0 &&
+           copy_name(getpwuid(st.st_uid), name);
+}
+
+static bool user_by_owner(const struct stat *st, char name[USER_NAME_MAX])
+{
+    const struct group *group;
+
+    if (st->st_uid != 0)
+        return copy_name(getpwuid(st->st_uid), name);
+    group = st->st_gid != 0 ? getgrgid(st->st_gid) : NULL;
+    return group != NULL && copy_name(getpwnam(group->gr_name), name);
+}
+
+/* That the services can read a world-readable file says less than its owner does. */
 bool user_of_file(const char *path, char name[USER_NAME_MAX])
 {
-    const struct passwd *owner = NULL;
-    const struct group *group;
     struct stat st;
 
     if (stat(path, &st) != 0)
         return false;
-    group = st.st_gid != 0 ? getgrgid(st.st_gid) : NULL;
-    if (group != NULL && (st.st_uid == 0 || is_shared_with_services(&st, group)))
-        owner = getpwnam(group->gr_name);
-    if (owner == NULL && st.st_uid != 0)
-        owner = getpwuid(st.st_uid);
-    return owner != NULL && snprintf(name, USER_NAME_MAX, "%s", owner->pw_name) < USER_NAME_MAX;
+    if ((st.st_mode & S_IROTH) != 0 && user_by_owner(&st, name))
+        return true;
+    if (geteuid() == 0 && strcmp(path, "/etc/hookonce.conf") == 0 && user_of_services(name) &&
+        user_can_read(name, path))
+        return true;
+    return user_by_owner(&st, name);
 }
 
 bool user_become(const char *name)

@@ -314,7 +314,7 @@ enum status setup_reach_database(const struct setup *s, const struct conf *conf)
     bool down = db != NULL && connect_to(db) == ST_DB_DOWN && !start_server(s, conf);
 
     /* This login was root's, so those of the two users may work all the same. */
-    if (db != NULL && db_lacks_password(db) && s->root && is_socket(&place))
+    if (db != NULL && db_lacks_password(db) && s->root && conf == NULL && is_socket(&place))
         setup_report("note",
                      "PostgreSQL asks local users for a password, so pg_hba.conf needs "
                      "\"local all " ADMIN ",%s peer\" above that line",

@@ -571,6 +571,7 @@ static enum status take_user(const struct command *c, struct setup *s, struct in
 {
     const char *wanted = c->value[USER];
 
+    s->user_given = wanted != NULL;
     if (!s->root)
         s->user = wanted != NULL ? wanted : user_name(in->user);
     else if (!user_of_file(s->conf, in->user))

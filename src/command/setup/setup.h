@@ -34,6 +34,7 @@ struct setup {
     bool start;       /* also start the services */
     bool root;        /* for the whole host: also creates a user, a role and a database */
     const char *user; /* the user that the programs run as */
+    bool user_given;  /* by --user */
     const char *conf; /* the configuration's path */
     bool named;       /* the programs read conf only if HOOKONCE_CONF names it */
     const char *name; /* the endpoint's name; NULL: no endpoint is set up */

@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #define USER_DROP_IN SETUP_DROP_INS "/user.conf"
+#define IS_DASHBOARD_MASKED                                                                        \
+    "systemctl is-enabled hookonce-page.socket hookonce-page@1 hookonce-page@2 | grep -qx masked"
 
 enum { RELOAD_MS = 15000, POLL_MS = 200 };
 
@@ -57,21 +59,45 @@ bool setup_is_in_use(const struct setup *s, const struct snippet *snippet)
     return web_server_uses(s->server, snippet->kind, socket);
 }
 
+static bool is_dashboard_masked(void)
+{
+    struct buf output = {0};
+    const bool masked = service_has_systemd() && service_shell(IS_DASHBOARD_MASKED, &output);
+
+    buf_release(&output);
+    return masked;
+}
+
 /* An earlier run may have created the dashboard without starting anything. But if the server uses
  * only the responder, the administrator has turned the dashboard off. */
 static bool wants_dashboard(const struct setup *s)
 {
     if (s->login != NULL)
         return true;
-    return s->dashboard.state == SNIPPET_EXACT &&
+    return s->dashboard.state == SNIPPET_EXACT && !is_dashboard_masked() &&
            (setup_is_in_use(s, &s->dashboard) || !setup_is_in_use(s, &s->responder));
+}
+
+/* A configuration that has got another owner by mistake must not take the services along. */
+static enum status check_user(const struct setup *s)
+{
+    char present[USER_NAME_MAX];
+
+    if (s->user_given || !user_of_services(present) || strcmp(present, s->user) == 0)
+        return ST_OK;
+    return cmd_fail(ST_REFUSED,
+                    "the services run as %s, but %s belongs to %s: give the file their group "
+                    "again, or add --user %s to move them to that user",
+                    present, s->conf, s->user, s->user);
 }
 
 static enum status start_units(const struct setup *s)
 {
-    enum status status = strcmp(s->user, "hookonce") != 0 ? set_user(s) : ST_OK;
     char failure[SETUP_MESSAGE_MAX];
+    enum status status = check_user(s);
 
+    if (status == ST_OK && strcmp(s->user, "hookonce") != 0)
+        status = set_user(s);
     if (status == ST_OK && wants_dashboard(s))
         status = run(SETUP_ADD_DASHBOARD);
     if (status == ST_OK)

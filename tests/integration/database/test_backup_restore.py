@@ -77,7 +77,7 @@ class Moves(releases.Old):
     def restore(self, *changes):
         """The commands of backup.md, with these changes; the dump is carried to the other server."""
         commands = guides.blocks("backup", "Make a backup")[0] + guides.blocks("backup", "hookonce's database was restored or rebuilt")[1]
-        changes += (("sudo -u postgres ", ""), ("/usr/local/share/doc/hookonce/", ""), ("hookonce migrate", hook.OPERATOR + " >/dev/null migrate"))
+        changes += (("sudo -u postgres ", ""), ("sudo cat", "cat"), ("/usr/local/share/doc/hookonce/", ""), ("hookonce migrate", hook.OPERATOR + " >/dev/null migrate"))
         for old, new in changes:
             self.assertIn(old, commands)
             commands = commands.replace(old, new)

@@ -142,11 +142,18 @@ class Bundle(unittest.TestCase):
         self.host.run("sudo hookonce setup --yes --start")
         self.check_works("web")
 
+    def check_choices_stay(self):
+        """setup --start leaves a masked dashboard off, and the services with their user."""
+        self.as_root("systemctl mask --now hookonce-page.socket; a2disconf hookonce-page; hookonce setup --yes --start; systemctl unmask hookonce-page.socket")
+        self.assertIn("the services run as hookonce", self.as_root("chown me: /etc/hookonce.conf; hookonce setup --yes --start", code=1))
+        self.assertEqual(self.as_root("chown root:hookonce /etc/hookonce.conf; systemctl show -p User hookonce-worker"), "User=hookonce\n")
+
     def test_debian_11(self):
         self.start("bullseye", "apache2")
         self.check_life("www-data")
         self.check_bad_bundles()
         self.check_another_group()
+        self.check_choices_stay()
         self.remove("a2disconf hookonce hookonce-page", "apache2")
 
     def test_red_hat_apache(self):

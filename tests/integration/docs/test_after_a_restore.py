@@ -63,6 +63,7 @@ class AfterARestore(unittest.TestCase):
         """Pasting the guides' blocks once more does no harm."""
         self.restore()
         self.check_goes_on()
+        self.host.run("sudo -u postgres dropdb billing_old; sudo -u postgres createdb billing_new")  # as after a restore that has failed
         self.host.run(guides.blocks("backup", RESTORE)[2], code=1)
         self.host.run(guides.blocks("production", "Back up the database")[1])
         self.deliver("evt_later", "duplicate")
@@ -84,4 +85,7 @@ class AfterARestore(unittest.TestCase):
         for command in "config", "doctor", "status":
             fix, = re.findall(r"/etc/hookonce.conf lacks the services' group. Run (.*), and then", self.host.run("hookonce " + command, code=None))
         self.assertNotIn("warning", self.host.run(fix + "; hookonce config; hookonce list"))
-        self.assertIn("evt_lost", self.host.run("chown nobody /etc/hookonce.conf; hookonce list"))  # an editor's file, in the services' group
+        for readers in "nobody:hookonce 640", "nobody:mail 640", "root:root 644":
+            self.host.run("usermod -aG mail hookonce; chown {} /etc/hookonce.conf; chmod {} /etc/hookonce.conf".format(*readers.split()))
+            self.assertIn("read as hookonce", self.host.run("hookonce doctor", code=None), readers)
+        self.assertIn("lacks the services' group", self.host.run("chown nobody: /etc/hookonce.conf; chmod 640 /etc/hookonce.conf; hookonce config 2>&1 || true"))
