@@ -146,11 +146,11 @@ class Install(unittest.TestCase):
                          + ['#error "The server bundle includes the libraries: see src/doc/start/install.md"'])
 
     def compile_one(self, *args):
-        """Builds one object, with a header that causes a warning and a deprecation."""
+        """Builds one object, with a header that causes a warning and a deprecation. It needs none of the generated headers."""
         with tempfile.TemporaryDirectory() as directory:
             header = pathlib.Path(directory, "newer.h")
             header.write_text("__attribute__((deprecated)) int old(void);\nstatic int unused(void) { return old(); }\n")
-            run = subprocess.run(["make", "--no-print-directory", "-C", hook.ROOT, "B=" + directory, "CPPFLAGS=-include %s" % header,
+            run = subprocess.run(["make", "--no-print-directory", "-C", hook.ROOT, "B=" + directory, "CPPFLAGS=-include %s" % header, "SQL_HEADERS=",
                                   directory + "/common/minimum_versions.o", *args], capture_output=True, text=True, env={"PATH": os.environ["PATH"]})
         return run.returncode, run.stdout.replace(directory, "build"), run.stderr
 

@@ -122,7 +122,7 @@ class Names(unittest.TestCase):
 
     def test_a_first_setup_names_the_endpoint(self):
         """Its default is the provider's name."""
-        commands = self.found(r"(?m)^ *sudo hookonce setup.*")
+        commands = self.found(r"(?m)^ *sudo hookonce setup(?! --yes --start$).*")  # that one only starts the services
         self.assertIn("README.md", dict(commands))
         second = {"keep-url.md": "shop"}  # these guides add an endpoint to an installation
         self.assertEqual([(file, command) for file, command in commands if "--endpoint " + second.get(file, "billing") not in command], [])
@@ -130,7 +130,7 @@ class Names(unittest.TestCase):
     def test_the_stripe_endpoint_has_one_set_of_names(self):
         self.assertEqual(self.found(r"\[endpoint stripe\]|--endpoint stripe\b|hookonce\.stripe\.secret"), set())
         self.assertEqual({name for _, name in self.found(r"(?:hookonce setup [^`\n]*--database|sudo -u postgres psql[^`\n]* -d) (\w+)")},
-                         {"billing", "restored"})
+                         {"billing", "billing_new"})
 
 
 class Contents(hook.Case):
@@ -153,5 +153,4 @@ class Contents(hook.Case):
         files = [str(file) for directory in ("db", "httpd-conf", "include", "src", "tests") for file in (ROOT / directory).rglob("*")]
         named = {name for page in ALL_PAGES for name in re.findall(r"`([a-z][a-z0-9_/.-]*\.(?:c|h|py|sh|sql|conf|json|example))`", guides.prose(page))}
         named.remove("src/inbox/handler_customer.c")  # the reader creates it
-        named.remove("urls.json")  # the programs create it
         self.assertEqual([name for name in named if not any(file.endswith("/" + name) for file in files)], [])
