@@ -303,7 +303,7 @@ void web_read_result(const struct web *web, CURLcode rc, const struct call_state
     response->code = state->headers_done && code >= 200 ? (int)code : 0;
     if (state->connect_only && rc == CURLE_OK)
         response->code = WEB_CONNECTED;
-    if (response->code == 0 && rc == CURLE_OK)
+    if (code >= 100 && code < 200 && rc == CURLE_OK)
         rc = CURLE_GOT_NOTHING;
     response->sent = request > 0;
     response->timed_out = rc == CURLE_OPERATION_TIMEDOUT;

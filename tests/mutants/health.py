@@ -14,6 +14,8 @@ MUTANTS = {
         ("a wrong provider raises no warning",
          [("src/admin/health/requests.c", '    f.advice = "if your provider has', '    f.severity = SEVERITY_OK;\n    f.advice = "if your provider has')],
          ["health/test_junk.py::Stripe::test_another_provider_s_events_are_a_warning_until_the_first_event"]),
+        ("a sent mail counts as failed", [("src/http/web.c", "code >= 100 && code < 200 && rc", "response->code == 0 && rc")],
+         ["health/test_alert_channels.py::Channels::test_smtp"]),
         ("an oversized event is forgotten", [("src/admin/health/requests.c", "        add_oversized(h, f, db_value(rows, row, RULE_DETAIL));", "(void)add_oversized;")],
          ["health/test_refusals.py::Rejections::test_one_signed_oversized_request"]),
         ("one rejected event blames the secret", [("src/admin/health/causes.sql", "sink IN (TABLE accepting)", "false")],
