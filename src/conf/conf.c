@@ -195,6 +195,8 @@ static void complete_and_check(struct conf_reader *r)
     if (r->status == ST_OK)
         conf_link_forwards(r);
     buf_release(&r->forward_settings);
+    if (r->target.conf->starved) /* a forward may lack its sink */
+        r->status = ST_NOMEM;
     if (r->status == ST_OK)
         conf_check(r);
     if (r->status == ST_OK)
