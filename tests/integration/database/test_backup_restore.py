@@ -84,7 +84,10 @@ class Moves(releases.Old):
         here, there = commands.split("createdb")
         self.run_told(here, self.server)
         self.run_told("createdb" + there, self.other)
-        return self.other.replace("dbname=postgres", "dbname=billing_new")
+        url = self.other.replace("dbname=postgres", "dbname=billing_new")
+        # The audit entry of this command is the only row that the dump lacks.
+        self.assertEqual(hook.psql(url, "DELETE FROM hookonce_actions WHERE command ~ '--restored' RETURNING command")[0], ("migrate --restored",))
+        return url
 
     def test_dump(self):
         """Dumped and restored, and used by the role that was given its rights."""
