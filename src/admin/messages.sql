@@ -122,8 +122,8 @@ SELECT NULL, array_agg(id) FROM (SELECT unnest($ids::text::bigint[]) EXCEPT SELE
 -- The sinks for which the messages $ids are taken, if any of them waits for several; else null. Also counts the
 -- deliveries among them that are still under way, although their message is listed as a dead letter.
 SELECT CASE WHEN max(sinks) > 1 THEN string_agg(DISTINCT sink, ', ' ORDER BY sink) END,
-       count(*) FILTER (WHERE has_dead_letter AND state <> 'resting')
-  FROM (SELECT *, count(*) OVER message AS sinks, bool_or(state = 'resting') OVER message AS has_dead_letter
+       count(*) FILTER (WHERE has_dead_letter AND state <> STATE_DEAD)
+  FROM (SELECT *, count(*) OVER message AS sinks, bool_or(state = STATE_DEAD) OVER message AS has_dead_letter
           FROM :deliveries_taken AS d WINDOW message AS (PARTITION BY message_id)) AS d
  WHERE taken
 

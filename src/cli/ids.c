@@ -1,5 +1,6 @@
 #include "cli/ids.h"
 
+#include "admin/states.h"
 #include "common/buf.h"
 #include "common/charset.h"
 #include "common/transcode.h"
@@ -63,7 +64,7 @@ static void add_scope(struct buf *scopes, const struct cell *cell)
 /* Returns whether a cell is the state of a dead letter, as a table or JSON has it. */
 static bool is_dead_state(const char *at, size_t len)
 {
-    static const char *const names[] = {"dead-lettered", "resting"};
+    static const char *const names[] = {"dead-lettered", STATE_DEAD};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (len == strlen(names[i]) && memcmp(at, names[i], len) == 0)

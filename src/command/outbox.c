@@ -191,7 +191,7 @@ static enum status run_action(struct command *c, enum message_action action)
     if (status == ST_OK && !terms_of(c)->only_forwards)
         status = ids_choose_sink(c, &ids, &c->value[OUTBOX_SINK]);
     if (means_dead_letters(c, &ids))
-        c->value[OUTBOX_STATE] = "resting";
+        c->value[OUTBOX_STATE] = STATE_DEAD;
     if (status == ST_OK)
         status = check_sink(c, action, sink == NULL);
     if (status == ST_OK)
