@@ -154,6 +154,8 @@ enum status setup_operator(const struct setup *s) MUST_CHECK;
 enum status setup_claim_urls(struct setup *s, const struct conf *conf) MUST_CHECK;
 /* Returns whether the snippet passes the path to the responder. */
 bool setup_routes(const struct setup *s, const char *path) MUST_CHECK;
+/* Returns whether the server uses the snippet, because it is enabled or a site includes it. */
+bool setup_is_in_use(const struct setup *s, const struct snippet *snippet) MUST_CHECK;
 const char *setup_dashboard_path(const struct setup *s) MUST_CHECK;
 /* Writes the web server's snippets, if it has a directory for them. */
 enum status setup_web(const struct setup *s) MUST_CHECK;
@@ -179,8 +181,6 @@ const char *setup_start_obstacle(const struct setup *s) MUST_CHECK;
 /* Starts the services, tests and reloads the web server, and runs doctor. */
 enum status setup_start(const struct setup *s) MUST_CHECK;
 
-/* Returns whether the server uses the snippet, because it is enabled or a site includes it. */
-bool setup_is_in_use(const struct setup *s, const struct snippet *snippet) MUST_CHECK;
 /* Prints how to enable the web server's snippets. */
 void setup_print_enabling(const struct setup *s);
 /* Prints the steps of a usable endpoint that declares a rule. Returns the next step's number. */

@@ -52,13 +52,6 @@ static enum status set_user(const struct setup *s)
     return status;
 }
 
-bool setup_is_in_use(const struct setup *s, const struct snippet *snippet)
-{
-    const char *socket = snippet == &s->dashboard ? WEB_DASHBOARD_SOCKET : WEB_RESPONDER_SOCKET;
-
-    return web_server_uses(s->server, snippet->kind, socket);
-}
-
 static bool is_dashboard_masked(void)
 {
     struct buf output = {0};

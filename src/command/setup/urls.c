@@ -51,6 +51,13 @@ bool setup_routes(const struct setup *s, const char *path)
     return is_own(path) || !snippet_lacks(&s->responder, path);
 }
 
+bool setup_is_in_use(const struct setup *s, const struct snippet *snippet)
+{
+    const char *socket = snippet == &s->dashboard ? WEB_DASHBOARD_SOCKET : WEB_RESPONDER_SOCKET;
+
+    return web_server_uses(s->server, snippet->kind, socket);
+}
+
 const char *setup_dashboard_path(const struct setup *s)
 {
     const bool is_current =
