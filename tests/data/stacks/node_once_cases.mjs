@@ -115,7 +115,7 @@ function asynchronousCases(library, name) {
     }
     const error = await apply(forward(key), work).then(ignore, (error) => error);
     assert.deepEqual(await stored(key), arePromises ? [2, 1] : [0, 0]);
-    assert.match(String(error), arePromises ? /^undefined$/ : /await each of them/);
+    assert.match(String(error), arePromises ? /^undefined$/ : /await or run each of them/);
   });
 
   test("an async function may return a list of queries too, and their error fails the attempt", { skip: !name.startsWith("postgresJs") }, async () => {
