@@ -86,14 +86,6 @@ coalesce((SELECT w.event_id FROM webhook_inbox AS w
         LATERAL (SELECT source_provider, source_endpoint, source_event_id FROM outbox
                   WHERE id = message_id AND sink IS NOT NULL OFFSET 0) AS source)
 
--- name: failed_receipts
--- with: filters
--- The receipts of those keys, as candidates for a list.
-(SELECT receipt.*
-   FROM (SELECT * FROM :failed_event_keys AS keys WHERE :endpoint_filter) AS found,
-        LATERAL (SELECT :receipt_columns FROM webhook_inbox
-                  WHERE (provider, endpoint, event_id) = (found.provider, found.endpoint, found.event_id) OFFSET 0) AS receipt)
-
 -- name: event_has_failed_in_bulk
 -- with: filters
 -- Like :event_has_failed, for a statement that reads all events of the period. It looks up only those that may have failed.

@@ -36,12 +36,6 @@ provider, endpoint, event_id, event_type, received_at, available_at, processed_a
 -- A relation of all unsent forwards, in one pass over the queue.
 (SELECT provider, endpoint, event_id, event_state AS state, last_error FROM hookonce_unsent WHERE forward)
 
--- name: unfinished_work
--- A relation of all that events wait for: their unprocessed receipts and their unsent forwards.
-(SELECT provider, endpoint, event_id, :receipt_state AS state, last_error FROM webhook_inbox WHERE processed_at IS NULL
- UNION ALL
- SELECT * FROM :unsent_forwards AS f)
-
 -- name: event_hash
 -- An event's primary key as 64 bits, for large sets of events: a number takes less time and memory than :event_key.
 hashtextextended(event_id, hashtextextended(endpoint, hashtext(provider)))

@@ -112,9 +112,9 @@ const struct view events_cursor_view = {
 static enum status count_events(struct db *db, const struct events_filter *filter, int64_t most,
                                 int64_t *count)
 {
-    return sql_count(db, filter->state == NULL ? events_count_sql : events_count_by_state_sql,
-                     PARAMS(events_counted, .filters = EVENTS_FILTERS(filter), .most = INT(most)),
-                     count);
+    return sql_count(
+        db, filter->state == NULL ? events_count_by_time_sql : events_count_by_view_sql,
+        PARAMS(events_counted, .filters = EVENTS_FILTERS(filter), .most = INT(most)), count);
 }
 
 /* Returns the length of the next period. Without a time budget, periods always grow: a query by
@@ -191,8 +191,7 @@ static bool only_unprocessed(const struct events_filter *filter)
  * goes back by numbers of failures, not by time, because an outage leaves many in a short time. */
 static enum status narrow_failures(struct db *db, struct events_filter *filter, int64_t wanted)
 {
-    const struct sql_part parts[] = {
-        event_failures_filter(filter->failed), {"candidates", ":failed_receipts"}, {0}};
+    const struct sql_part parts[] = {event_failures_filter(filter->failed), {0}};
     struct events_filter period = *filter;
     enum status status = view_begin(db);
 
@@ -206,7 +205,7 @@ static enum status narrow_failures(struct db *db, struct events_filter *filter, 
             continue;
         status = sql_count_with(
             db, parts,
-            SQL(events_count_page,
+            SQL(events_count_by_failures,
                 .events_paged = VALUES(events_paged, .filters = EVENTS_FILTERS(&period),
                                        .limit = INT(wanted), .offset = INT(0))),
             &found);
@@ -225,8 +224,7 @@ static enum status look_near(struct db *db, const struct events_filter *filter, 
                              int64_t *since, int64_t *few)
 {
     enum { FIRST_PAGES = 8 };
-    const struct sql_part parts[] = {
-        event_failures_filter(filter->failed), {"candidates", "webhook_inbox"}, {0}};
+    const struct sql_part parts[] = {event_failures_filter(filter->failed), {0}};
     const struct filters_values filters = EVENTS_FILTERS(filter);
     enum status status = view_begin(db);
 
@@ -249,38 +247,29 @@ static enum status look_near(struct db *db, const struct events_filter *filter, 
     return db_end(db, status);
 }
 
-/* The ways to find a page, as definitions of :events_page. */
-enum { WAY_PARTS = 2 };
-static const struct sql_part from_inbox[WAY_PARTS] = {{"candidates", "webhook_inbox"}};
-static const struct sql_part from_queue[WAY_PARTS] = {{"candidates", events_unfinished_sql}};
-static const struct sql_part from_attempted[WAY_PARTS] = {
-    {"candidates", events_unfinished_sql}, {"unsent_forwards", events_attempted_sql}};
-static const struct sql_part from_failures[WAY_PARTS] = {{"candidates", ":failed_receipts"}};
-static const struct sql_part from_view[WAY_PARTS] = {{"events_page", events_by_view_sql}};
-
-/* Chooses the cheapest way, and narrows the filter's period for it. */
+/* Chooses the cheapest strategy of events.sql, and narrows the filter's period for it. */
 static enum status plan_page(struct db *db, struct events_filter *filter, struct events_scan *scan,
-                             const struct sql_part **way)
+                             const char **strategy)
 {
     const int64_t wanted = (int64_t)scan->offset + scan->limit;
     int64_t since = 0, few = 0;
     enum status status = look_near(db, filter, wanted, &since, &few);
 
-    *way = from_inbox;
+    *strategy = events_by_time_sql;
     if (status != ST_OK || since != 0) {
         filter->since = since;
         return status;
     }
     if (only_unprocessed(filter)) {
-        *way = few != 0 ? from_attempted : from_queue;
+        *strategy = few != 0 ? events_by_attempts_sql : events_by_queue_sql;
         return ST_OK;
     }
     if (filter->failed) {
-        *way = from_failures;
+        *strategy = events_by_failures_sql;
         return narrow_failures(db, filter, wanted);
     }
     if (filter->state != NULL)
-        *way = from_view;
+        *strategy = events_by_view_sql;
     return narrow_period(db, filter, scan);
 }
 
@@ -289,19 +278,18 @@ enum status events_list(struct db *db, const struct events_filter *filter, struc
 {
     struct events_filter narrowed = *filter;
     struct view view = *scan->view;
-    const struct sql_part *way;
     struct sql_part failure_columns;
     enum status status;
 
     *rows = NULL;
     scan->reached = 0;
-    status = plan_page(db, &narrowed, scan, &way);
+    status = plan_page(db, &narrowed, scan, &view.with);
     if (status == ST_OK)
         status = event_failures_columns(db, &failure_columns);
     if (status != ST_OK)
         return status;
-    view.parts = (const struct sql_part[]){
-        failure_columns, event_failures_filter(filter->failed), way[0], way[1], {0}};
+    view.parts =
+        (const struct sql_part[]){failure_columns, event_failures_filter(filter->failed), {0}};
     return view_select(db, &view,
                        PARAMS(events_paged, .filters = EVENTS_FILTERS(&narrowed),
                               .limit = INT(scan->limit), .offset = INT(scan->offset)),

@@ -1,20 +1,70 @@
+-- The list of events, for hookonce list and the dashboard: one page of those that match the filters, newest first.
+--
+-- An event's state depends on its receipt and on all its forwards, so no index has it, and it costs a look-up for each
+-- event. The list therefore begins with candidates: receipts among which the whole page is certain to be. There are five
+-- strategies. plan_page in events.c chooses one with the probes further down, and narrows the filters' period for it.
+--
+--   Strategy             Used if                                               Candidates
+--   events_by_time       the newest receipts fill the page, or no other fits   the period's receipts
+--   events_by_queue      the filters ask for a cause, or unfinished events     all unfinished work
+--   events_by_attempts   the same, and only a few attempted deliveries match   those, and unprocessed receipts
+--   events_by_failures   they ask for events that have failed at some time     the receipts with a recorded failure
+--   events_by_view       they ask for a finished state                         none: the view has every state
+--
+-- What runs is one strategy, then SELECT with the caller's columns, then events_from or events_from_cursor. Lines such as
+-- "-- begin:" and "-- include:" are for the build, which copies the marked steps into the other strategies.
+--
+-- A name after a colon stands for the text with that "-- name:" (admin/sql.h); sql_parts.sql has the filters and their
+-- parameters. Only two such texts vary, because the monitoring role may not run a statement that reads the failures:
+--
+--   :failure_filter    is :event_has_failed with --failed, and otherwise true
+--   :failure_columns   is :event_failures, or nulls for that role
+--
+-- OFFSET 0 keeps PostgreSQL from merging a subquery into the query around it, and so fixes the order of the work.
+
 -- import: admin/sql_parts.sql
 -- set: events_paged filters $limit $offset
--- set: events_counted filters $most
 
--- chosen: candidates
+-- name: events_by_time
+-- with: events_paged
+-- 1. Name the candidates. The strategies differ only in this step.
+WITH candidates AS (
+    SELECT :receipt_columns FROM webhook_inbox
+)
+-- begin: events_match_candidates
+-- 2. Apply the filters that need only the receipt: endpoint, type, ids and period. Sort before step 3, so that its
+-- look-ups end when the page is full.
+, newest_first AS (
+    SELECT * FROM candidates WHERE :event_scope ORDER BY received_at DESC OFFSET 0
 
--- name: events_subject
--- A column: the customer, object, address or repository of the event i, whichever its payload names first.
-(SELECT coalesce(payload #>> '{data,object,customer,id}', payload #>> '{data,object,customer}',
-                 payload #>> '{data,object,id}', payload #>> '{customer,email}',
-                 payload ->> 'email', payload #>> '{repository,full_name}')
-   FROM webhook_inbox
-  WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id))
+-- 3. Look up each event's state, and apply the other filters. Keep all events with the same time as the last one, because
+-- their ids decide in step 4 which of them are on the page.
+), matching AS (
+    SELECT e.* FROM newest_first AS w, LATERAL :event_of_receipt AS e
+     WHERE :events_matching
+     ORDER BY w.received_at DESC FETCH FIRST ($limit::bigint + $offset::bigint) ROWS WITH TIES
+)
+-- end: events_match_candidates
+
+-- name: events_from
+-- with: events_paged
+-- 4. Cut out the page, and look up the failed attempts of its events. The caller's columns describe the event i.
+  FROM (SELECT * FROM matching ORDER BY received_at DESC, event_id LIMIT $limit OFFSET $offset) AS i,
+       LATERAL :failure_columns AS failed
+ ORDER BY received_at DESC, event_id
+
+-- name: events_from_cursor
+-- with: events_paged
+-- Step 4 for the dashboard. Its next page begins below a time and an id, so both descend.
+  FROM (SELECT * FROM matching ORDER BY received_at DESC, event_id DESC LIMIT $limit OFFSET $offset) AS i,
+       LATERAL :failure_columns AS failed
+ ORDER BY received_at DESC, event_id DESC
 
 -- name: events_matching
 -- with: filters
--- A part: the event e matches the filters for state, cause and failures. Unlike :event_filter, it looks up only that event.
+-- The condition of step 3: the event e matches the filters for state, cause and failures. An unfinished event has the
+-- causes of its receipt and of all its unsent forwards. CASE keeps PostgreSQL from finding those by the indexes of
+-- unfinished work, which would read all of that work for each event.
 (($states::text IS NULL OR e.state = ANY (string_to_array($states, ' ')))
  AND ($cause::text IS NULL OR e.processed_at IS NULL AND (
         SELECT true FROM webhook_inbox
@@ -27,106 +77,148 @@
         LIMIT 1) IS TRUE)
  AND :failure_filter)
 
--- name: events_page
+
+-- The other strategies.
+
+-- name: events_by_queue
 -- with: events_paged
--- A relation of the newest $limit + $offset events that match the filters. The part :candidates has at least their
--- receipts. These are sorted first, so that the look-ups end when the page is full.
-(SELECT e.*
-   FROM (SELECT :receipt_columns FROM :candidates AS receipts WHERE :event_scope ORDER BY received_at DESC OFFSET 0) AS w,
-        LATERAL :event_of_receipt AS e
-  WHERE :events_matching
-  ORDER BY w.received_at DESC FETCH FIRST ($limit::bigint + $offset::bigint) ROWS WITH TIES)
+-- 1a. Read all unsent forwards, in one pass over the queue.
+WITH forwards AS (
+    SELECT * FROM :unsent_forwards AS unsent
+)
+-- begin: events_unfinished_candidates
+-- 1b. Add the unprocessed receipts.
+, unfinished AS (
+    SELECT provider, endpoint, event_id, :receipt_state AS state, last_error FROM webhook_inbox WHERE processed_at IS NULL
+    UNION ALL
+    SELECT * FROM forwards
 
--- name: events_unfinished
--- with: filters
--- Candidates for a cause, or for states of unfinished events, from one pass over the queue. Each error is compared with
--- the cause only once.
-(WITH work AS (
-   SELECT * FROM :unfinished_work AS unfinished
-    WHERE :endpoint_filter AND CASE WHEN $cause::text IS NULL THEN state = ANY (string_to_array($states, ' '))
-                                    ELSE state <> STATE_PENDING OR last_error IS NOT NULL END
- ), errors AS MATERIALIZED (
-   SELECT endpoint, last_error, array_agg(provider) AS providers, array_agg(event_id) AS ids FROM work GROUP BY 1, 2
- )
- SELECT receipt.*
-   FROM (SELECT DISTINCT unnest(providers) AS provider, endpoint, unnest(ids) AS event_id FROM errors
-          WHERE $cause IS NULL OR :receipt_cause_filter OR :message_cause_filter) AS found,
-        LATERAL (SELECT :receipt_columns FROM webhook_inbox
-                  WHERE (provider, endpoint, event_id) = (found.provider, found.endpoint, found.event_id) OFFSET 0) AS receipt)
+-- 1c. Keep the work that can make its event match. With a cause, the event's state may come from its other work, so only
+-- work that is pending without an error is left out. Group by error, because deriving a cause from an error is slow.
+), errors AS MATERIALIZED (
+    SELECT endpoint, last_error, array_agg(provider) AS providers, array_agg(event_id) AS ids
+      FROM unfinished
+     WHERE :endpoint_filter
+       AND CASE WHEN $cause::text IS NULL THEN state = ANY (string_to_array($states, ' '))
+                ELSE state <> STATE_PENDING OR last_error IS NOT NULL END
+     GROUP BY endpoint, last_error
 
--- name: events_attempted
--- with: filters
--- In place of :unsent_forwards in events_unfinished, if the filter matches only a few :attempted_deliveries.
-(SELECT f.* FROM :attempted_deliveries AS d,
-        LATERAL (SELECT provider, endpoint, event_id, state, last_error FROM hookonce_forwards WHERE id = message_id OFFSET 0) AS f)
+-- 1d. Compare each error with the cause, and list the keys of its events.
+), found AS (
+    SELECT DISTINCT unnest(providers) AS provider, endpoint, unnest(ids) AS event_id
+      FROM errors
+     WHERE $cause IS NULL OR :receipt_cause_filter OR :message_cause_filter
+)
+-- begin: events_fetch_candidates
+-- 1e. Fetch the receipt for each key.
+, candidates AS (
+    SELECT receipt.* FROM found, LATERAL (
+           SELECT :receipt_columns FROM webhook_inbox
+            WHERE (provider, endpoint, event_id) = (found.provider, found.endpoint, found.event_id) OFFSET 0) AS receipt
+)
+-- end: events_fetch_candidates
+-- end: events_unfinished_candidates
+-- include: events_match_candidates
+
+-- name: events_by_attempts
+-- with: events_paged
+-- Look up only the forwards that have been attempted, and go on with step 1b. A backlog of others then costs nothing.
+WITH forwards AS (
+    SELECT forward.* FROM :attempted_deliveries AS attempted, LATERAL (
+           SELECT provider, endpoint, event_id, state, last_error FROM hookonce_forwards
+            WHERE id = attempted.message_id OFFSET 0) AS forward
+)
+-- include: events_unfinished_candidates
+-- include: events_match_candidates
+
+-- name: events_by_failures
+-- with: events_paged
+-- Take the keys from the tables that record failures, and go on with step 1e.
+WITH found AS (
+    SELECT * FROM :failed_event_keys AS failed WHERE :endpoint_filter
+)
+-- include: events_fetch_candidates
+-- include: events_match_candidates
 
 -- name: events_by_view
--- with: filters
--- In place of events_page, for states of finished events, which no index finds. The view tells them from the others
--- without a look-up for each.
-(SELECT * FROM hookonce_receipts WHERE :event_filter)
+-- with: events_paged
+-- Replaces steps 1 to 3. No index finds the events in a finished state, so many receipts may have to be read. The view
+-- reads all unsent forwards once, instead of looking them up for each receipt.
+WITH matching AS (
+    SELECT * FROM hookonce_receipts WHERE :event_filter
+)
+
+
+-- The probes with which events.c chooses the strategy and its period.
 
 -- name: events_near
 -- with: filters
 -- Looks for $wanted matching events among the newest $reach receipts. Returns the time of the oldest in microseconds,
--- or 0 if there are fewer. The subquery hides the limit from PostgreSQL, which would sort the whole period if it
+-- or 0 if there are fewer. (SELECT $reach) hides the limit from PostgreSQL, which would sort the whole period if it
 -- expected that to have fewer receipts.
+WITH newest AS (
+    SELECT :receipt_columns FROM webhook_inbox WHERE :period_filter ORDER BY received_at DESC LIMIT (SELECT $reach)
+), in_scope AS (
+    SELECT * FROM newest WHERE :event_scope
+), matching AS (
+    SELECT w.received_at FROM in_scope AS w, LATERAL :event_of_receipt AS e
+     WHERE :events_matching
+     ORDER BY w.received_at DESC LIMIT $wanted
+)
 SELECT CASE WHEN count(*) = $wanted AND min(received_at) BETWEEN 'epoch' AND '9999-01-01'
             THEN (extract(epoch FROM min(received_at)) * 1000000)::bigint ELSE 0 END
-  FROM (SELECT w.received_at
-          FROM (SELECT * FROM (SELECT :receipt_columns FROM webhook_inbox WHERE :period_filter
-                                ORDER BY received_at DESC LIMIT (SELECT $reach)) AS newest
-                 WHERE :event_scope) AS w,
-               LATERAL :event_of_receipt AS e
-         WHERE :events_matching ORDER BY w.received_at DESC LIMIT $wanted) AS found
+  FROM matching
 
 -- name: events_queued
 -- with: filters
--- Counts up to $most deliveries that match the filters for state and cause. For a cause it only samples the first
--- failures.
+-- Estimates the cost of events_by_queue: counts up to $most deliveries that match the filters for state and cause. For a
+-- cause, it only samples the first failures.
 SELECT count(*)
   FROM (SELECT last_error FROM hookonce_queue_states
          WHERE ($states::text IS NULL OR event_state = ANY (string_to_array($states, ' ')))
            AND ($cause::text IS NULL OR last_error IS NOT NULL) LIMIT $most) AS first
  WHERE $cause IS NULL OR :message_cause_filter
 
--- name: events_from
--- with: events_paged
--- The FROM clause of a list. Failures are looked up only for the events of the page.
-  FROM (SELECT * FROM :events_page AS e ORDER BY received_at DESC, event_id LIMIT $limit OFFSET $offset) AS i,
-       LATERAL :failure_columns AS failed
- ORDER BY received_at DESC, event_id
+-- The next three count a period's events, to see whether it fills the page. Each is for the strategy of the same name.
+-- set: events_counted filters $most
 
--- name: events_from_cursor
--- with: events_paged
--- The same in the order of a cursor.
-  FROM (SELECT * FROM :events_page AS e ORDER BY received_at DESC, event_id DESC LIMIT $limit OFFSET $offset) AS i,
-       LATERAL :failure_columns AS failed
- ORDER BY received_at DESC, event_id DESC
-
--- name: events_count
+-- name: events_count_by_time
 -- with: events_counted
 SELECT count(*) FROM (SELECT FROM webhook_inbox WHERE :event_scope LIMIT $most) AS found
 
--- name: events_count_by_state
+-- name: events_count_by_view
 -- with: events_counted
 SELECT count(*) FROM (SELECT FROM hookonce_receipts WHERE :event_filter LIMIT $most) AS found
 
--- name: events_count_page
+-- name: events_count_by_failures
 -- with: events_paged
-SELECT count(*) FROM :events_page AS found
+-- include: events_by_failures
+SELECT count(*) FROM matching
 
--- name: events_other_endpoints
--- with: $endpoint
-SELECT string_agg(DISTINCT split_part(endpoint, '/', 1), ', ') FROM :stored_endpoints AS e
-HAVING NOT coalesce(bool_or(:under_endpoint), false)
+
+-- Columns and notes of a list.
+
+-- name: events_subject
+-- A column: the customer, object, address or repository of the event i, whichever its payload names first.
+(SELECT coalesce(payload #>> '{data,object,customer,id}', payload #>> '{data,object,customer}',
+                 payload #>> '{data,object,id}', payload #>> '{customer,email}',
+                 payload ->> 'email', payload #>> '{repository,full_name}')
+   FROM webhook_inbox
+  WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id))
 
 -- name: events_remark
 -- A column for people: the last error of the event i, or else the hold, the delay or the earlier event that it waits for,
 -- or else the error from which it has recovered.
-coalesce(last_error, CASE WHEN i.state = STATE_PENDING THEN :event_hold END,
-                     (SELECT coalesce(:delivery_delay, min('blocked by an earlier event') FILTER (WHERE q.state = STATE_BLOCKED))
-                        FROM hookonce_forwards AS f, LATERAL (SELECT * FROM hookonce_queue_states WHERE message_id = f.id OFFSET 0) AS q
-                       WHERE i.state = STATE_PENDING
-                         AND (f.provider, f.endpoint, f.event_id) = (i.provider, i.endpoint, i.event_id)),
+coalesce(last_error,
+         CASE WHEN i.state = STATE_PENDING THEN :event_hold END,
+         (SELECT coalesce(:delivery_delay, min('blocked by an earlier event') FILTER (WHERE q.state = STATE_BLOCKED))
+            FROM hookonce_forwards AS f,
+                 LATERAL (SELECT * FROM hookonce_queue_states WHERE message_id = f.id OFFSET 0) AS q
+           WHERE i.state = STATE_PENDING AND (f.provider, f.endpoint, f.event_id) = (i.provider, i.endpoint, i.event_id)),
          :earlier_failure)
+
+-- name: events_other_endpoints
+-- with: $endpoint
+-- Names the endpoints that have events, for the note about a mistyped $endpoint. No row if that one has events.
+SELECT string_agg(DISTINCT split_part(endpoint, '/', 1), ', ') FROM :stored_endpoints AS e
+HAVING NOT coalesce(bool_or(:under_endpoint), false)

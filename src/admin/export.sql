@@ -20,7 +20,7 @@ DECLARE hookonce_export NO SCROLL CURSOR FOR
 -- name: export_search
 -- with: export
 -- Defines "keys": the period's events whose id begins with the word, or that contain it. To avoid comparing every
--- id, it first looks into the primary key for any id with that prefix, as the first step of search_found does.
+-- id, it first looks into the primary key for any id with that prefix, as step 2 of search.sql does.
 WITH search AS NOT MATERIALIZED (
   SELECT $word::text AS word, $anywhere::text AS anywhere, $delimited::text AS delimited, NULL::int AS most,
          $period::tstzrange AS times, false AS whole_index

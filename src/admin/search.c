@@ -64,7 +64,7 @@ enum status search_window_find(struct db *db, int64_t until, struct search_windo
 enum status search_receipts(struct db *db, const struct search_filter *filter,
                             const struct view_column *wanted, struct db_rows **rows)
 {
-    const struct view view = {.with = search_found_sql, .columns = wanted, .from = search_page_sql};
+    const struct view view = {.with = search_steps_sql, .columns = wanted, .from = search_from_sql};
     const struct search_window *window = filter->window;
     char since[EVENTS_TIME_MAX], until[EVENTS_TIME_MAX];
     struct word_pattern pattern = {0};

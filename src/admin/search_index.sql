@@ -25,7 +25,7 @@ SELECT to_json(since) #>> '{}', to_json(until) #>> '{}',
 
 -- name: search_index_add
 -- Indexes the receipts from the time $since to before $until, with up to 100 receipts in each row.
--- A row's words are 0, the number of payloads in it, the terms of its receipts (search.sql), and every e-mail address in
+-- A row's words are 0, the number of payloads in it, the terms of its receipts (search_words.sql), and every e-mail address in
 -- them, also percent-encoded or escaped ones.
 WITH receipts AS MATERIALIZED (
   SELECT received_at, :search_index_weight AS weight, NOT :receipt_purged AS has_payload,

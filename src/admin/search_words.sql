@@ -1,0 +1,105 @@
+-- Which receipts contain a word, as parts (admin/sql.h) for search.sql, search_index.sql and export.sql.
+--
+-- One rule decides it: the word occurs in the receipt's content, and is not part of a longer identifier there. An e-mail
+-- address may also be encoded, and has its own patterns (admin/word_pattern.h).
+--
+-- The table hookonce_index only narrows the search. Each row covers a period, and has the hashes of all terms in that
+-- period's receipts. A receipt can contain a word only if its row has all terms of the word.
+
+-- name: search_content
+-- The searchable text of a receipt. A body that is not UTF-8 is in the payload only as base64, so its bytes are added.
+(payload::text || CASE WHEN raw_body IS NOT NULL AND payload ? 'data_base64' THEN encode(raw_body, 'escape') ELSE '' END)
+
+-- name: search_plain
+-- The column "string" in lower case, with a space for each escape: \n and %2F end in a letter, but are delimiters.
+lower(regexp_replace(string, '\\(u[0-9a-f]{4}|[0-7]{3}|.)|%[0-9a-fA-F]{2}', ' ', 'g'))
+
+-- name: search_letters
+-- The characters that continue an identifier, for a bracket expression. Writing systems without spaces are left out.
+'a-z0-9_\u00c0-\u0dff\u1e00-\u1fff\-'
+
+-- name: search_terms
+-- A FROM item: the terms of the column "string". A term is a run of those characters, or one character of another
+-- writing system.
+unnest(string_to_array(regexp_replace(:search_plain, '([' || :search_letters || ']+|[^\u0001-\u00bf])|[^'
+                                      || :search_letters || '\u00c0-\U0010ffff]+', '\1 ', 'g'), ' ')) AS term
+
+-- name: search_term_hash
+-- The column "term" as a 32-bit hash that is the same on every server.
+('x' || left(md5(term), 8))::bit(32)::integer
+
+-- name: search_word_hashes
+-- The hashes that an index row has if one of its receipts contains the column "word", which is not an e-mail address.
+ARRAY(SELECT DISTINCT :search_term_hash FROM (SELECT to_json(word)::text) AS s (string), :search_terms WHERE term <> '')
+
+-- name: search_row_lacks_terms
+-- The index row was written by release 1.1.0 or earlier, which indexed only a few members of a payload. Later rows
+-- begin with 0.
+(words[1] IS DISTINCT FROM 0)
+
+-- name: search_hits
+-- Steps of a WITH list. The last is "hits": the keys of the receipts that contain a word, with a row for each period,
+-- newest first. The arguments are the columns of a preceding step "search":
+--   word                 what to find
+--   anywhere, delimited  the word's patterns if it is an e-mail address, else null
+--   most                 the number of periods to return; null for all
+--   times                the range of received_at to cover
+--   whole_index          true if that range limits only the receipts that the index lacks
+
+-- 1. Leave out the index rows of releases that did not index e-mail addresses. search_index.sql replaces them.
+index_rows AS NOT MATERIALIZED (
+    SELECT since, until, words FROM hookonce_index WHERE has_addresses
+
+-- 2. Spell the word as a payload's JSON text has it, without its escapes, and as hashes. An address is a single term.
+), spelling AS MATERIALIZED (
+    SELECT lower(string) AS exact,
+           :search_plain AS plain,
+           CASE WHEN anywhere IS NULL THEN :search_word_hashes ELSE ARRAY[:search_term_hash] END AS hashes
+      FROM search,
+           LATERAL (SELECT left(substr(to_json(word)::text, 2), -1) AS string, -- without the quotes
+                           lower(word) AS term) AS forms
+
+-- 3. Build the pattern for "is not part of a longer identifier". Step 5 first replaces each occurrence of the word with
+-- \u0001, so the word itself never enters a pattern. A number must not be part of a decimal either. Any other word
+-- needs a boundary only at an end where it has a letter.
+), boundaries (pattern) AS MATERIALIZED (
+    SELECT CASE WHEN plain ~ '^[0-9]+$'
+                THEN concat('(^|[^.' || letters || ']|[^0-9]\.)',
+                            '\u0001',
+                            '(?![' || letters || ']|\.[0-9])')
+                ELSE concat(CASE WHEN plain ~ ('^[' || letters || ']') THEN '(^|[^' || letters || '])' END,
+                            '\u0001',
+                            CASE WHEN plain ~ ('[' || letters || ']$') THEN '($|[^' || letters || '])' END) END
+      FROM spelling, (SELECT '\u0001' || :search_letters AS letters) AS alphabet
+
+-- 4. List the periods to read, newest first. One is the time after the end of the index.
+), periods AS (
+    SELECT greatest((SELECT max(until) FROM index_rows) + interval '1 microsecond', lower(times), '-infinity') AS since,
+           coalesce(upper(times) - interval '1 microsecond', 'infinity') AS until
+      FROM search
+    UNION
+    -- The others are the index rows that may have the word. Those that overlap the range are found by their ends alone:
+    -- they end within it, or are the first to end after it.
+    SELECT since, until FROM index_rows, search
+     WHERE (whole_index OR until BETWEEN (SELECT coalesce(lower(times), '-infinity') FROM search)
+                                     AND (SELECT coalesce(min(until), 'infinity') FROM index_rows
+                                           WHERE until >= (SELECT upper(times) FROM search)))
+       AND (words @> (SELECT hashes FROM spelling) OR anywhere IS NULL AND :search_row_lacks_terms)
+     ORDER BY since DESC, until DESC
+
+-- 5. Apply the rule to the receipts of each period. The limit counts only periods with a match, because the index may
+-- still have the words of erased and purged receipts.
+), hits AS (
+    SELECT matches.* FROM periods, LATERAL (
+        SELECT array_agg(provider) AS providers, array_agg(endpoint) AS endpoints, array_agg(event_id) AS ids
+          FROM webhook_inbox, search
+         WHERE received_at BETWEEN since AND until
+           AND CASE WHEN anywhere IS NOT NULL
+                    THEN concat(payload, request, encode(raw_body, 'escape')) ~* ALL (ARRAY[anywhere, delimited])
+                    -- strpos rejects most receipts, at less cost than the pattern.
+                    WHEN strpos(lower(:search_content), (SELECT exact FROM spelling)) > 0
+                    THEN (SELECT replace(:search_plain, plain, chr(1)) ~ (SELECT pattern FROM boundaries)
+                            FROM spelling, (SELECT :search_content AS string) AS content) END) AS matches
+     WHERE ids IS NOT NULL
+     ORDER BY since DESC, until DESC LIMIT (SELECT most FROM search)
+)
