@@ -97,6 +97,10 @@ $(B)/nomem: tests/tools/nomem.c tests/fuzz/input.c $(B)/hookonce.a
 	$(LINK) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) \
 		-Wl,--wrap=json_tokener_parse_ex -o $@ $^ $(LIBS)
 
+# Writes a program's statements to a file, for psql (src/contributing.md). It must load libpq although it calls nothing by name.
+$(B)/log_sql.so: tests/tools/log_sql.c | $(B)
+	$(LINK) $(PQ_CFLAGS) -std=c11 $(WARN) -shared -fPIC -o $@ $< -Wl,--no-as-needed -lpq -ldl
+
 ##@ Test in depth
 
 .PHONY: asan-programs
