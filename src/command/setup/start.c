@@ -35,7 +35,15 @@ static enum status control(enum service_action action, const char *name)
     return run(service_command(action, name, false, command));
 }
 
-/* A drop-in that names the user stays as it is, because it may have further settings. */
+/* A drop-in that names the user stays as it is, because it may have further settings. The units
+ * themselves name hookonce, so that user needs one only to move the services back. */
+static bool needs_drop_in(const struct setup *s, const char *old, const char *line)
+{
+    if (strstr(old, line) != NULL)
+        return false;
+    return strcmp(s->user, "hookonce") != 0 || (s->user_given && strstr(old, "\nUser=") != NULL);
+}
+
 static enum status set_user(const struct setup *s)
 {
     char line[USER_NAME_MAX + sizeof("\nUser=\n")];
@@ -45,7 +53,7 @@ static enum status set_user(const struct setup *s)
     snprintf(line, sizeof(line), "\nUser=%s\n", s->user);
     buf_init(&text, CONF_PATH_MAX);
     buf_format(&text, "[Service]%sGroup=\n", line);
-    if (status == ST_OK && (old.len == 0 || strstr(old.data, line) == NULL))
+    if (status == ST_OK && needs_drop_in(s, old.len > 0 ? old.data : "", line))
         status = setup_write_public(s, USER_DROP_IN, &text);
     buf_release(&old);
     buf_release(&text);
@@ -89,7 +97,7 @@ static enum status start_units(const struct setup *s)
     char failure[SETUP_MESSAGE_MAX];
     enum status status = check_user(s);
 
-    if (status == ST_OK && strcmp(s->user, "hookonce") != 0)
+    if (status == ST_OK)
         status = set_user(s);
     if (status == ST_OK && wants_dashboard(s))
         status = run(SETUP_ADD_DASHBOARD);

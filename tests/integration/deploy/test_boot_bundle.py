@@ -148,12 +148,19 @@ class Bundle(unittest.TestCase):
         self.assertIn("the services run as hookonce", self.as_root("chown me: /etc/hookonce.conf; hookonce setup --yes --start", code=1))
         self.assertEqual(self.as_root("chown root:hookonce /etc/hookonce.conf; systemctl show -p User hookonce-worker"), "User=hookonce\n")
 
+    def check_moving_back(self):
+        """--user hookonce replaces the drop-in that an earlier setup has written for another user."""
+        self.as_root("printf '[Service]\\nUser=me\\n' | install -D -m 644 /dev/stdin /etc/systemd/system/hookonce-.service.d/user.conf")
+        self.as_root("hookonce setup --yes --start --user hookonce")
+        self.assertEqual(self.as_root("systemctl daemon-reload; systemctl show -p User hookonce-worker"), "User=hookonce\n")
+
     def test_debian_11(self):
         self.start("bullseye", "apache2")
         self.check_life("www-data")
         self.check_bad_bundles()
         self.check_another_group()
         self.check_choices_stay()
+        self.check_moving_back()
         self.remove("a2disconf hookonce hookonce-page", "apache2")
 
     def test_red_hat_apache(self):
