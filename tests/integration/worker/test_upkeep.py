@@ -44,7 +44,7 @@ class Drains(Logged):
         self.deliver(event("evt_2"), t=int(self.clock.now()))
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_1", "evt_2"])
         self.assertIn(self.statements(), range(20, 61))
-        self.assertEqual(self.statements(UPKEEP), 0)
+        self.assertEqual((self.statements(UPKEEP), self.statements("SELECT name, library")), (0, 0))
 
         self.log_from_here()
         self.deliver(event("evt_2"), "duplicate")
@@ -66,6 +66,7 @@ class Drains(Logged):
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda name: self.deliver(event(name), t=int(self.clock.now())), "abcd"))
         self.assertEqual((self.statements(PRIVILEGES), self.statements(HEARTBEAT), len(self.app.requests)), (1, 2, 5))
+        self.assertEqual(self.statements("SELECT CASE WHEN name IN"), 1, "the heartbeats' privilege is checked once")
 
     def test_the_upkeep_of_cron_counts(self):
         self.drain_queue()
