@@ -30,7 +30,7 @@ class Configuration(hook.Case):
 
     def write(self, text):
         self.conf.write_text(text.replace("postgresql:///billing", self.db.url).replace("http://127.0.0.1:3000", self.shop.url)
-                             .replace("/webhooks/stripe", hook.PATH)
+                             .replace("/hookonce/billing", hook.PATH)
                              .replace("/etc/", "%s/" % self.directory).replace("/var/lib/hookonce/", "%s/" % self.directory))
 
     def test_the_whole_file_forwards_an_event(self):
@@ -56,7 +56,7 @@ class Configuration(hook.Case):
         self.assertIn(shown.removeprefix("hookonce: /etc").removesuffix("...\n"), self.hookonce("config", code=None).stderr)
 
     def test_an_event_is_recognized_by_the_name_and_not_the_path(self):
-        self.write(self.whole.replace("/webhooks/stripe", "*"))
+        self.write(self.whole.replace("/hookonce/billing", "*"))
         self.deliver(hook.paid("evt_1"), "accepted")
         self.write(self.whole)
         self.deliver(hook.paid("evt_1"), "duplicate")

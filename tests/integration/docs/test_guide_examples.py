@@ -223,7 +223,7 @@ class Tasks(GuideCase):
         self.write_conf(ENDPOINT, SECRET, self.example("custom-providers", "Add a custom provider", 1), database=DATABASE)
         body, now = b'{"id": "d1", "event": "deployed"}', int(time.time())
         signature = "t=%d,v1=%s" % (now, hmac.new(b"acme-key", b"%d.%s" % (now, body), hashlib.sha256).hexdigest())
-        request = hook.variables(body, path="/webhooks/deploys", headers={"X-Acme-Signature": signature})
+        request = hook.variables(body, path="/hookonce/deploys", headers={"X-Acme-Signature": signature})
         self.assertAnswer(hook.cgi({**self.env, "ACME_SECRET": "acme-key"}, request, body), 200, "ignored")
         self.assertEqual(self.db.sql("SELECT provider, event_id, event_type FROM webhook_inbox"), [("acme", "d1", "deployed")])
 

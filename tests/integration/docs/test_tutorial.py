@@ -46,7 +46,8 @@ class Steps(hook.Case):
         self.open_terminal(HOOKONCE_CONF=conf)
         setup, sql, send = under("Install for handlers", "handlers")
         options = "--config %s --user www-data --server none --database '%s'" % (conf, self.db.url.replace("user=postgres", ""))
-        self.follow(setup._replace(code=setup.code[setup.code.index("echo"):]), ("--database billing --schema hooks", options), (" --start", ""))
+        self.follow(setup._replace(code=setup.code[setup.code.index("echo"):]), ("--database billing --schema hooks", options), (" --start", ""),
+                    ("/hookonce/billing", "/webhooks/stripe"))  # the shipped file routes only /webhooks
         self.addCleanup(self.db.sql, 'DROP OWNED BY "www-data"; DROP ROLE "www-data"')
         server.start()
         self.follow(walkthrough.Step("checks", "sh", "hookonce doctor\nhookonce selftest %s\n" % url))

@@ -47,7 +47,7 @@ class ActionMailbox(Shape):
                 mail = MAIL % (len(received), charset.encode(), "Grüße".encode(charset))
                 stamp, token = b"%d" % signed_at, b"token%d" % len(received)
                 body, content_type = form({"body-mime": mail, "timestamp": stamp, "token": token, "signature": mac(KEY, stamp + token).hex().encode()})
-                self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/webhooks/inbound-mail/mime", CONTENT_TYPE=content_type), body), 200, "accepted")
+                self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/hookonce/inbound-mail/mime", CONTENT_TYPE=content_type), body), 200, "accepted")
                 received.append((mail, body, content_type))
         return received
 

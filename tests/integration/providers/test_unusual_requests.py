@@ -164,7 +164,7 @@ class Forms(Case):
 
     def test_the_guides_endpoint_for_mailguns_forms(self):
         guide = pathlib.Path(hook.ROOT, "src/doc/configure/custom-providers.md").read_text()
-        keys = guide.partition("path = /webhooks/inbound-mail/mime\n")[2].partition("secret = ")[0]
+        keys = guide.partition("path = /hookonce/inbound-mail/mime\n")[2].partition("secret = ")[0]
         self.use(keys + "secret = s3cret\n")
         self.assertAnswer(self.post({**self.mail(), "signature": "0" * 64}), 400, "signature_mismatch")
         mails = self.mail(), self.mail("u" * 50), {**self.mail("v" * 50), "recipient": "b@example.com"}
