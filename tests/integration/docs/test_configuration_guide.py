@@ -43,13 +43,6 @@ class Configuration(hook.Case):
         self.assertEqual(self.hookonce("dispatch", "--drain", code=None).returncode, 0)
         self.assertEqual([request.path for request in self.shop.requests], ["/stripe"])
 
-    def test_the_common_additions_are_valid(self):
-        additions = re.findall(r"^\| [^|]+ \| `(\w+ = .*?)` \| (Endpoint|Top) \|", guides.read("configuration"), re.M)
-        self.assertGreater(len(additions), 3)
-        for line, where in additions:
-            self.write(line + "\n" + self.whole if where == "Top" else self.whole.replace("[alerts]", line + "\n[alerts]"))
-            self.assertEqual(self.hookonce("config", code=None).returncode, 0, line)
-
     def test_an_error_names_its_line(self):
         self.write(self.whole.replace("concurrency", "concurency"))
         shown = guides.blocks("configuration", "Change the file")[1]

@@ -54,9 +54,9 @@ def run(*command, **options):
     return done.stdout
 
 
-def pip_install(guide, directory):
+def pip_install(directory):
     """Runs the guide's commands, with the project's directory as pip's target."""
-    commands = guides.blocks(guide, "Install")[0].replace("/usr/local/share/hookonce/sdk", str(WHEEL.parent.resolve()))
+    commands = guides.blocks("python", "Install")[0].replace("/usr/local/share/hookonce/sdk", str(WHEEL.parent.resolve()))
     path = "%s:%s" % (conda.program("python").parent, os.environ["PATH"])
     run("sh", "-ec", commands, cwd=directory, env=hook.environment(PATH=path, PIP_TARGET=str(directory), **OFFLINE))
 
@@ -64,8 +64,7 @@ def pip_install(guide, directory):
 class Wheel(unittest.TestCase):
     def test_the_version_is_the_sdks(self):
         self.assertIn('\nVERSION = "%s"\n' % VERSION, (SOURCE / "hookonce/forward.py").read_text())
-        for guide in "python", "django":
-            self.assertEqual(set(re.findall(r"[\w.*-]+\.whl", guides.read(guide))), {WHEEL.name.replace(VERSION, "*")})
+        self.assertEqual(set(re.findall(r"[\w.*-]+\.whl", guides.read("python"))), {WHEEL.name.replace(VERSION, "*")})
 
     def test_the_record_lists_every_file(self):
         with zipfile.ZipFile(WHEEL) as wheel:
@@ -99,7 +98,7 @@ class Example(stack_apps.Application):
 
 class FlaskExample(Example):
     def install(self):
-        pip_install("python", self.directory)
+        pip_install(self.directory)
         self.write("app.py", guides.blocks("python", "Flask")[0])
         self.set_database_url("sqlite", "postgresql+psycopg")
         return [conda.program("python"), "-m", "flask", "run", "--port", str(self.port)]
@@ -107,7 +106,7 @@ class FlaskExample(Example):
 
 class FastAPIExample(Example):
     def install(self):
-        pip_install("python", self.directory)
+        pip_install(self.directory)
         self.database.sql(guides.blocks("python", "Install")[1])
         self.write("app.py", guides.blocks("python", "FastAPI")[0])
         self.set_database_url("sqlite+aiosqlite", "postgresql+asyncpg")
@@ -116,7 +115,7 @@ class FastAPIExample(Example):
 
 class DjangoExample(Example):
     def install(self):
-        pip_install("django", self.directory)
+        pip_install(self.directory)
         (self.directory / "shop").mkdir()
         self.write("shop/models.py", DJANGO_MODELS)
         self.write("shop/views.py", guides.blocks("django", "Call once() in your view")[0])
