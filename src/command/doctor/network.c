@@ -6,6 +6,7 @@
 #include "command/send/server_errors.h"
 #include "command/send/signer.h"
 #include "common/clock.h"
+#include "common/url.h"
 #include "conf/sink_advice.h"
 #include "conf/tenant.h"
 #include "inbox/receipt.h"
@@ -203,12 +204,14 @@ static void note_missing_base_url(struct doctor *d, const struct conf *conf,
                                   const struct conf_endpoint *e, const char *url)
 {
     const char *path = conf_url_path(conf, url);
+    const struct url parts = url_split(url);
 
     if (conf->base_url == NULL && conf_has_path(e) && e->rule == RULE_NONE && path != NULL)
-        doctor_report(d, DOCTOR_NOTE, "base_url",
-                      "no alert will tell you if this URL stops working: add base_url = %.*s at "
-                      "the top of the configuration, and run this check again",
-                      (int)(path - url), url);
+        doctor_report(
+            d, DOCTOR_NOTE, "base_url",
+            "no alert will tell you if this URL stops working: add base_url = %.*s%.*s at "
+            "the top of the configuration, and run this check again",
+            (int)(parts.login - url), url, (int)(path - parts.host), parts.host);
 }
 
 static void check_endpoint_url(struct doctor *d, const struct conf *conf, const char *url)

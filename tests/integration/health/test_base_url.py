@@ -81,6 +81,12 @@ class BaseUrl(alert_case.Case):
         self.alerts()
         self.assertRegex(" ".join(self.ok("doctor", self.web.url + hook.PATH).split()), "note base_url .* add base_url = %s at " % self.web.url)
 
+    def test_the_suggested_key_has_no_login(self):
+        self.alerts()
+        output = self.ok("doctor", self.web.url.replace("//", "//ann:sesame@") + hook.PATH)
+        self.assertNotIn("sesame", output)
+        self.assertIn("add base_url = %s at " % self.web.url, output)
+
     def test_a_route_is_not_tested(self):
         self.ok("doctor")
         self.web.requests.clear()
