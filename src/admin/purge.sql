@@ -334,10 +334,13 @@ SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
 
 -- name: purge_index
 -- with: purge_step
--- Deletes rows of the search index.
+-- Deletes rows of the search index. A row stays while one of its receipts has a payload, as a dead letter does.
 WITH deleted AS (
   DELETE FROM hookonce_index WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM hookonce_index WHERE until < now() - make_interval(secs => $seconds) LIMIT 5000))
+    SELECT ctid FROM hookonce_index
+     WHERE until < now() - make_interval(secs => $seconds)
+       AND NOT EXISTS (SELECT FROM webhook_inbox WHERE received_at BETWEEN since AND until AND NOT :receipt_purged OFFSET 0)
+     LIMIT 5000))
   RETURNING 1
 )
 SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted

@@ -72,6 +72,19 @@ class Words(cli_case.HandsCase):
         self.ok("purge")
         self.assertEqual((self.db.count("hookonce_index"), self.indexed("ord-1"), self.find("ORD-1")), (1, 1, [event]))
 
+    def test_an_event_that_outlasts_keep_receipts_is_still_found(self):
+        kept, _, _ = [self.store({"order": order}) for order in ("ORD-1", "ORD-2", "ORD-3")]
+        self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '500 days',"
+                    " processed_at = CASE event_id WHEN 'e2' THEN now() - interval '500 days' END WHERE event_id <> 'e3'")
+        self.assertEqual(self.find("ORD-1"), [kept])
+        self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '1 day' WHERE event_id = 'e3'")
+        self.assertEqual((self.find("ORD-1"), self.db.count("hookonce_index")), ([kept], 2))
+        self.ok("purge")
+        self.assertEqual((self.find("ORD-1"), self.indexed("ord-2")), ([kept], 0))
+        self.db.sql("UPDATE webhook_inbox SET processed_at = received_at")
+        self.ok("purge")
+        self.assertEqual(self.db.count("hookonce_index"), 1)
+
     def test_erase_takes_less_than_find_shows(self):
         ids = [self.store(payload) for payload in ({"customer_id": 42, "name": "Kimura"}, {"lines": [{"quantity": 42}]},
                                                    {"lines": [{"product_id": 42}]}, {"note": "42 boxes"})]
