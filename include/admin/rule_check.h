@@ -25,8 +25,9 @@ enum rule_state {
 struct rule_result {
     enum rule_state state;
     bool may_have_run_route;
-    bool bypass_fails; /* when the way from the front to the route was last tested */
-    const char *note;  /* what a passed test could not decide; static, and not kept; may be NULL */
+    bool supplies_token; /* when a test last reached the responder */
+    bool bypass_fails;   /* when the way from the front to the route was last tested */
+    const char *note; /* what a passed test could not decide; static, and not kept; may be NULL */
     int64_t checked_at;
     int64_t failing_since; /* 0: the rule works */
     char detail[512];      /* the cause and the remedy; it has no route's URL */

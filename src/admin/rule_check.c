@@ -77,14 +77,15 @@ static PRINTF_LIKE(3, 4) void conclude(struct rule_result *result, enum rule_sta
     result->state = state;
 }
 
-static bool has_token(const struct conf_endpoint *e, const char *url)
+/* Returns whether the token with which a test arrived came from the rule, and not from the URL. The
+ * health check reads no secrets, so for a URL with a query or a login it keeps doctor's verdict. */
+static bool supplies_token(const struct conf_endpoint *e, const char *url, bool previously)
 {
     for (int i = 0; i < e->policy.secrets.count; i++) {
         if (strstr(url, e->policy.secrets.of[i].text) != NULL)
-            return true;
+            return false;
     }
-    /* The health check reads no secrets, so it leaves a URL with a query or a login to doctor. */
-    return e->policy.secrets.count == 0 && strpbrk(url, "?@") != NULL;
+    return e->policy.secrets.count > 0 || strpbrk(url, "?@") == NULL || previously;
 }
 
 /* The responder has rejected the request with this error. front: the front has relayed it. */
@@ -94,7 +95,8 @@ static void classify_responder(const struct conf_endpoint *e, const char *url, e
     const enum rule_state refusing = front ? RULE_DEGRADED : RULE_BLOCKS;
     const char *bypass = front ? "; " RULE_BYPASS : "";
 
-    if (error == ST_EVENT_ID && !has_token(e, url))
+    result->supplies_token = error == ST_EVENT_ID && supplies_token(e, url, result->supplies_token);
+    if (result->supplies_token)
         conclude(result, RULE_BLOCKS,
                  "the rule supplies the token of endpoint %s, so anybody can send it events: "
                  "remove the rule",
@@ -341,7 +343,7 @@ static void test_rule(const struct conf_endpoint *e, const char *url, bool with_
 
 /* Keeping the result: one line of five numbers and the detail. */
 
-enum { FLAG_RAN_ROUTE = 1, FLAG_BYPASS_FAILS = 2 };
+enum { FLAG_RAN_ROUTE = 1, FLAG_BYPASS_FAILS = 2, FLAG_SUPPLIES_TOKEN = 4 };
 
 /* A result holds only for the settings with which it was obtained. */
 static int64_t settings_hash(const struct conf_endpoint *e)
@@ -375,6 +377,7 @@ void rule_check_load(const struct conf *conf, const struct conf_endpoint *endpoi
             conclude(result, (enum rule_state)numbers[STATE], "%s", rest + strspn(rest, " "));
             result->may_have_run_route = (numbers[FLAGS] & FLAG_RAN_ROUTE) != 0;
             result->bypass_fails = (numbers[FLAGS] & FLAG_BYPASS_FAILS) != 0;
+            result->supplies_token = (numbers[FLAGS] & FLAG_SUPPLIES_TOKEN) != 0;
             result->checked_at = numbers[CHECKED_AT];
             result->failing_since = numbers[FAILING_SINCE];
         }
@@ -385,8 +388,9 @@ void rule_check_load(const struct conf *conf, const struct conf_endpoint *endpoi
 static bool save(const struct conf *conf, const struct conf_endpoint *e,
                  const struct rule_result *result)
 {
-    const int flags =
-        result->may_have_run_route * FLAG_RAN_ROUTE + result->bypass_fails * FLAG_BYPASS_FAILS;
+    const int flags = result->may_have_run_route * FLAG_RAN_ROUTE +
+                      result->bypass_fails * FLAG_BYPASS_FAILS +
+                      result->supplies_token * FLAG_SUPPLIES_TOKEN;
     char name[FILE_NAME_MAX];
     struct buf text;
     bool saved;

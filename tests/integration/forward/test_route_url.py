@@ -1,5 +1,6 @@
 """hookonce at its route's own URL: loops, and the commands. docs/test_keep_url.py has the real web servers."""
 import json
+import tempfile
 
 import hook
 from receiver import Receiver
@@ -14,7 +15,7 @@ class RouteUrl(hook.Case):
     def setUp(self):
         super().setUp()
         self.removed, self.skipped, self.target, self.hides_outcome = (), {"hookonce-key", "origin"}, hook.PATH, False
-        self.at_shop, self.shop_response = [], 200
+        self.at_shop, self.shop_response, self.supplied = [], 200, {}
         server = Receiver(self.apply_rule)
         self.addCleanup(server.close)
         self.url = server.url + "/index.php?route=pay"
@@ -26,6 +27,7 @@ class RouteUrl(hook.Case):
         if self.target is None or request.command != "POST" or self.skipped & headers.keys():
             self.at_shop.append(request)
             return self.shop_response
+        headers.update(self.supplied)
         answer = hook.cgi(self.env, hook.variables(request.body, path=self.target, headers=headers, CONTENT_TYPE=headers["content-type"]), request.body)
         outcome = {"Hookonce-Outcome": answer.word} if answer.status == 200 and not self.hides_outcome else {}
         return answer.status, {**outcome, "Cache-Control": answer.headers["cache-control"]}, answer.body
@@ -88,6 +90,18 @@ class RouteUrl(hook.Case):
         self.write_conf("[endpoint billing]\npath = /in/{secret}\nprovider = hmac\ntype = is:paid\nid = digest\nsecret = " + TOKEN, self.forward)
         self.assertIn("failed: the rule supplies the token", self.rule_lines())
         self.assertEqual(self.db.counts("webhook_inbox", "webhook_answers"), [0, 0])
+
+    def test_a_supplied_token_stays_reported(self):
+        """The health check reads no secrets, so it cannot tell whether the URL's query has the token."""
+        self.supplied = {"x-gitlab-token": TOKEN}
+        state = tempfile.TemporaryDirectory()
+        self.addCleanup(state.cleanup)
+        self.write_conf("[alerts]\ncommand = true\nstate = " + state.name, "[endpoint billing]", "path = " + hook.PATH,
+                        "provider = gitlab", "secret = " + TOKEN, "id = digest", self.forward, "rule = plain")
+        self.assertIn("the rule supplies the token", self.rule_lines())
+        self.assertIn("the rule supplies the token", self.hookonce("status", "--check", code=2).stdout)
+        self.supplied = {}
+        self.hookonce("status", "--check")
 
     def test_doctor_without_a_url_calls_no_route(self):
         self.target = None
