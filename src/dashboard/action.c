@@ -5,6 +5,7 @@
 #include "admin/pause.h"
 #include "admin/sinks.h"
 #include "child.h"
+#include "common/log.h"
 #include "common/text.h"
 #include "html.h"
 #include "submission.h"
@@ -140,9 +141,13 @@ void action_report(struct page *p, bool good, const char *format, ...)
 
 void action_check_logged(struct page *p, const struct actor *actor)
 {
-    if (actor->unlogged)
-        action_report(p, false,
-                      "The audit log could not be written: the database role lacks the privilege.");
+    if (!actor->unlogged)
+        return;
+    /* The arguments are left out, because they may hold personal data. */
+    log_say("%.*s by %s is missing from the audit log: the database role lacks the privilege",
+            (int)strcspn(actor->command, " "), actor->command, actor->name);
+    action_report(p, false,
+                  "The audit log could not be written: the database role lacks the privilege.");
 }
 
 enum { ENDPOINT_MAX = 256 };

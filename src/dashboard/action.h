@@ -36,7 +36,7 @@ const char *action_option(const struct page *p, const char *field, const char *o
                           struct actor *actor);
 /* Adds a line to the result. */
 void action_report(struct page *p, bool good, const char *format, ...) PRINTF_LIKE(3, 4);
-/* Reports a change that is missing from the audit log. */
+/* Reports an action that is missing from the audit log, on the page and in the server's log. */
 void action_check_logged(struct page *p, const struct actor *actor);
 /* Shows an action's notes, and returns whether it may go ahead. An action by filter, whose page
  * this begins, needs a confirmation; one on named rows only after a warning. Until then, this

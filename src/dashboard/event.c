@@ -2,6 +2,7 @@
  * operators can view the payload, and each view is audited. */
 #include "routes.h"
 
+#include "action.h"
 #include "admin/audit.h"
 #include "admin/events.h"
 #include "admin/reviews.h"
@@ -473,7 +474,8 @@ static enum status explain_absence(struct page *p, const char *id)
     return ST_OK;
 }
 
-static enum status show_event(struct page *p, const char *id, bool payload)
+/* viewer: who has asked for the payload; NULL: it is not shown. */
+static enum status show_event(struct page *p, const char *id, const struct actor *viewer)
 {
     const struct failure_filter failed = {.event_id = id};
     const char *title = id[0] != '\0' ? id : "Event";
@@ -484,11 +486,13 @@ static enum status show_event(struct page *p, const char *id, bool payload)
     if (status != ST_OK)
         return status;
     page_begin(p, title, db_rows_count(rows) > 0 ? db_value(rows, 0, TIMELINE_TYPE) : title, 0);
+    if (viewer != NULL)
+        action_check_logged(p, viewer);
     if (page_value(p, "done") != NULL)
         ui_notice(&p->html, TONE_GOOD, "Done. This page shows the event as it is now.");
     for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
         char receipt[4096];
-        struct shown e = {rows, row, payload, .receipt = receipt};
+        struct shown e = {rows, row, viewer != NULL, .receipt = receipt};
 
         snprintf(receipt, sizeof(receipt), "%s %s", db_value(rows, row, TIMELINE_ENDPOINT),
                  db_value(rows, row, TIMELINE_EVENT));
@@ -508,7 +512,7 @@ enum status event_page(struct page *p)
 {
     const char *id = page_value(p, "id");
 
-    return show_event(p, id == NULL ? "" : id, false);
+    return show_event(p, id == NULL ? "" : id, NULL);
 }
 
 enum status event_payload_page(struct page *p)
@@ -520,9 +524,9 @@ enum status event_payload_page(struct page *p)
     enum status status;
 
     if (id == NULL)
-        return show_event(p, "", false);
+        return show_event(p, "", NULL);
     snprintf(actor.name, sizeof(actor.name), "%s", p->who);
     snprintf(actor.command, sizeof(actor.command), "show %s", id);
     status = audit_record(p->db, &actor, 1);
-    return status == ST_OK ? show_event(p, id, true) : status;
+    return status == ST_OK ? show_event(p, id, &actor) : status;
 }

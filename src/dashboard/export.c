@@ -1,5 +1,6 @@
 #include "export.h"
 
+#include "action.h"
 #include "admin/events.h"
 #include "common/log.h"
 #include "common/stop.h"
@@ -112,6 +113,7 @@ static enum status audit(struct page *p, const struct export_query *query)
     struct actor actor = {.command = "export --payloads",
                           .note = "payloads exported from the dashboard"};
     struct terms terms;
+    enum status status;
 
     snprintf(actor.name, sizeof(actor.name), "%s", p->who);
     terms_init(&terms, query);
@@ -120,7 +122,9 @@ static enum status audit(struct page *p, const struct export_query *query)
             actor_append(&actor, terms.of[i].option,
                          terms.of[i].is_switch ? NULL : terms.of[i].value);
     }
-    return audit_record(p->db, &actor, 0);
+    status = audit_record(p->db, &actor, 0);
+    action_check_logged(p, &actor);
+    return status;
 }
 
 static enum status read_query(struct page *p, struct fields *fields, struct export_query *query)

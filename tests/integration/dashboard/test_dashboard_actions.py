@@ -98,3 +98,15 @@ class Actions(ActionCase):
             self.assertFalse(named("prepare = off", hook.OPERATOR, *line.split()), line)
         for page in "/", "/events", "/metrics", "/status.json":
             self.assertFalse(named("prepare = off", PROGRAM, page=page), page)
+
+    def test_a_payload_that_misses_the_audit_log_is_reported(self):
+        self.receipts(1, "a.b", "boom")
+        env, role = self.role()
+        self.grant(role)
+        self.db.sql("REVOKE ALL ON hookonce_actions FROM " + role)
+        self.configure(database=env["DATABASE_URL"])
+        shown = self.post(deed="payload", id=self.db.one("SELECT event_id FROM webhook_inbox LIMIT 1"))
+        self.assertIn("The audit log could not be written", shown.body.decode().split("<main")[1])
+        for command, answer in ("show", shown), ("export", self.post(deed="export")):
+            self.assertEqual(answer.status, 200)
+            self.assertIn(command + " by anna is missing from the audit log", answer.log)
