@@ -86,12 +86,27 @@ static bool add_name(struct alert *a, const struct finding *f)
     return len > 0;
 }
 
-/* Severity only rises, so a figure that hovers around a threshold escalates once. */
-static void update_alert(struct alert *a, const struct finding *f, int64_t now)
+static bool is_snoozed(const struct alert_state *state, const struct finding *f)
 {
+    return snooze_find(state, finding_kinds[f->code].code, finding_name(f)) != NULL;
+}
+
+/* A message quotes one finding of an alert, which must not be one that the reader has dismissed. */
+static bool is_better_quote(const struct alert_state *state, const struct alert *a,
+                            const struct finding *f, bool new_cause)
+{
+    if (is_snoozed(state, a->finding) != is_snoozed(state, f))
+        return !is_snoozed(state, f);
+    return new_cause && a->notified != 0;
+}
+
+/* Severity only rises, so a figure that hovers around a threshold escalates once. */
+static void update_alert(const struct alert_state *state, struct alert *a, const struct finding *f)
+{
+    const int64_t now = state->ran_at;
     bool new_name = add_name(a, f), new_cause = add_cause(a, f) || new_name;
 
-    if (a->findings++ == 0 || (new_cause && a->notified != 0))
+    if (a->findings++ == 0 || is_better_quote(state, a, f, new_cause))
         a->finding = f;
     a->absent_since = 0;
     if (f->severity > a->severity) {
@@ -181,7 +196,7 @@ static enum status track_finding(const struct conf_alerts *conf, const struct he
         *a = opened;
         announce(a, ALERT_OPENED, state->ran_at);
     }
-    update_alert(a, f, state->ran_at);
+    update_alert(state, a, f);
     return ST_OK;
 }
 

@@ -116,6 +116,7 @@ class ForwardOnly(alert_case.Case):
         self.assertEqual(self.tick(), [])
         self.fail_on("/shop")
         self.assertEqual(self.tick(), ["opened messages_retrying"])
+        self.assertIn("`shop", self.texts()[-1])
         self.ok("skip", "evt_1", "evt_2", "--note", "not needed", "--yes")
         self.assertEqual(self.tick(), ["resolved messages_retrying"])
         self.assertEqual([(a["subject"], a["summary"]) for a in self.message["alerts"]], [("outbox", "billing, shop: forwards retrying")])
