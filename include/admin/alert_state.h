@@ -26,13 +26,14 @@ enum alert_event {
 /* All findings with one code and subject. */
 struct alert {
     char code[ALERT_CODE_MAX], subject[ALERT_SUBJECT_MAX];
-    char names[ALERT_SUBJECT_MAX]; /* finding_name of those seen so far, separated by spaces */
+    char names[ALERT_SUBJECT_MAX]; /* finding_name of those seen lately, separated by spaces */
     int64_t of_forwards;           /* 1 if all of them were about forwards, else 0 */
     char causes[1024];             /* digests of those seen so far, separated by spaces */
     int64_t severity;              /* the highest so far: an enum severity */
     int64_t event;                 /* the latest: an enum alert_event */
     int64_t opened_at, absent_since, resolved_at;
     int64_t announced_at;          /* of the latest event */
+    int64_t narrower_since;        /* since when one of the names has had no finding */
     int64_t flapping, snoozed;     /* 0 or 1 */
     int64_t pending;               /* a bit for each channel that has yet to get the latest event */
     int64_t notified;              /* a bit for each channel that got any event */

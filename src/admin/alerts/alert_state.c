@@ -20,6 +20,7 @@ static const struct record_field alert_fields[] = {
     {RECORD_TIME(alert, opened_at)},
     {RECORD_TIME(alert, announced_at), .optional = true},
     {RECORD_TIME(alert, absent_since)},
+    {RECORD_TIME(alert, narrower_since), .optional = true},
     {RECORD_TIME(alert, resolved_at)},
     {RECORD_NUMBER(alert, flapping, 1)},
     {RECORD_NUMBER(alert, snoozed, 1)},

@@ -240,6 +240,31 @@ static void track_absence(const struct conf_alerts *conf, const struct health *h
         a->pending = a->notified;
 }
 
+/* One endpoint can keep a shared alert open for weeks. The others leave it after the flap window
+ * without a finding, so that their next failure is announced. */
+static void track_names(const struct conf_alerts *conf, const struct health *h, struct alert *a,
+                        int64_t now)
+{
+    struct alert current = {0};
+
+    for (int i = 0; i < h->findings.count; i++) {
+        const struct finding *f = &h->findings.of[i];
+
+        if (f->severity != SEVERITY_OK && f->code == a->finding->code &&
+            strcmp(f->subject, a->finding->subject) == 0)
+            add_name(&current, f);
+    }
+    if (strlen(current.names) >= strlen(a->names)) {
+        a->narrower_since = 0;
+    } else if (a->narrower_since == 0) {
+        a->narrower_since = now;
+    } else if (llabs(now - a->narrower_since) >= conf->flap_window) {
+        memcpy(a->names, current.names, sizeof(a->names));
+        a->of_forwards = current.of_forwards;
+        a->narrower_since = 0;
+    }
+}
+
 /* A reminder follows a snooze, and a day without a message, because one message may be lost or
  * overlooked. It waits until the finding is seen again. */
 static void track_reminder(const struct alert_state *state, struct alert *a)
@@ -299,6 +324,8 @@ enum status alerts_track(const struct conf_alerts *conf, const struct health *he
     for (int i = 0; i < state->alerts.count; i++) {
         struct alert *a = alert_at(state, i);
 
+        if (a->finding != NULL && is_measured(health, a))
+            track_names(conf, health, a, state->ran_at);
         track_reminder(state, a);
         if (a->event != ALERT_RESOLVED && a->finding == NULL)
             track_absence(conf, health, a, state->ran_at);

@@ -121,11 +121,27 @@ class ForwardOnly(alert_case.Case):
         self.assertEqual(self.tick(), ["resolved messages_retrying"])
         self.assertEqual([(a["subject"], a["summary"]) for a in self.message["alerts"]], [("outbox", "billing, shop: forwards retrying")])
 
+    @hook.long
+    def test_a_lasting_failure_does_not_hide_another_endpoints_second_outage(self):
+        self.fail_on()
+        self.age_messages("1 hour")  # critical from the start
+        self.fail_on("/shop")
+        self.assertEqual(self.tick(), ["opened messages_retrying"])
+        for healthy_seconds, expected in (60, []), (3600, ["new_cause messages_retrying"]):  # the first is flapping
+            self.elapse(7200)
+            self.ok("skip", "evt_%d" % self.serial, "--note", "not needed", "--yes")
+            self.assertEqual(self.tick(), [])
+            self.elapse(healthy_seconds)
+            self.assertEqual(self.tick(), [])
+            self.fail_on("/shop")
+            self.assertEqual(self.tick(), expected)
+        self.assertRegex(self.message["alerts"][0]["summary"], "^shop")
+
     def test_an_alert_of_the_previous_release_stays_open(self):
         self.fail_on()
         self.tick()
         state = json.loads((self.state / "alerts.json").read_text())
-        del state["alerts"][0]["names"], state["alerts"][0]["of_forwards"]
+        del state["alerts"][0]["names"], state["alerts"][0]["of_forwards"], state["alerts"][0]["narrower_since"]
         (self.state / "alerts.json").write_text(json.dumps(state))
         self.assertEqual(self.tick(), [])
 
