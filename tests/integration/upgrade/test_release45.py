@@ -1,5 +1,5 @@
-"""Releases 1.4.0 to 1.6.0, whose schema versions are 45, 47 and 48. Their responders run on the current schema, and the current
-ones on 47 and 48. The receipts that 1.4.0 parks or purges have that state for the current programs."""
+"""Releases 1.4.0 to 1.6.0 and 1.8.0, whose schema versions are 45, 47, 48 and 50. Their responders run on the current schema, and the
+current ones from 47 on. The receipts that 1.4.0 parks or purges have that state for the current programs."""
 import collections
 import json
 import os
@@ -186,3 +186,8 @@ class ReceiptStates(releases.SideBySide):
             self.assertEqual([row for row in self.states() if row[0].startswith("state_" + phase)], [
                 ("state_%s_%s" % (phase, name), *state) for name, state in
                 (("again", "ttf"), ("erased", "fft"), ("parked", "ttf"), ("retried", "ftf"), ("skipped", "ftf"))])
+
+
+@hook.slow
+class Release50(Release48):
+    release = "v50"

@@ -1,5 +1,5 @@
 # frozen_string_literal: true
 
 module Hookonce
-  VERSION = '1.8.0'
+  VERSION = '1.9.0'
 end
