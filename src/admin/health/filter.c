@@ -95,11 +95,15 @@ static bool report_mistyped(struct health *h, const struct filter *f, int n)
 
 bool filter_report_mistyped(struct health *h, const struct filter *f)
 {
+    const struct finding warning = {.severity = SEVERITY_WARNING};
+    bool found = false;
+
     for (int n = 0; n < f->patterns.count; n++) {
-        if (report_mistyped(h, f, n))
-            return true;
+        found |= report_mistyped(h, f, n);
+        if (found && has_cause(h, &warning, f->finding.code, f->finding.subject))
+            break;
     }
-    return false;
+    return found;
 }
 
 bool filter_is_known(const struct filter *f)

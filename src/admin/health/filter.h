@@ -37,7 +37,7 @@ bool filter_report(struct health *h, const struct filter *f, struct tally missed
                    const char *reason, const char *value);
 /* Adds the same finding as a notice, for a filter that may be waiting for a rare event. */
 void filter_notice(struct health *h, const struct filter *f, struct tally missed);
-/* Reports the first type that is mistyped, if any, and returns whether there was one. */
+/* Reports mistyped types, up to the first warning, and returns whether there was one. */
 bool filter_report_mistyped(struct health *h, const struct filter *f);
 
 #endif

@@ -18,10 +18,10 @@ static void classify_unhandled(struct health *h, struct finding *f, const struct
 
     f->code = FINDING_HANDLER_MISSING;
     f->event_type = db_value(rows, row, RULE_DETAIL);
-    if (e == NULL || findings_find(&h->findings, FINDING_HANDLER_UNMATCHED, f->subject) != NULL ||
+    f->severity = severity_of(f->count, h->thresholds.warn_ignored, INT64_MAX);
+    if (e == NULL || has_cause(h, f, FINDING_HANDLER_UNMATCHED, f->subject) ||
         (!e->builtin_handlers && handler_find(e->policy.scheme->provider, f->event_type) != NULL))
         return;
-    f->severity = severity_of(f->count, h->thresholds.warn_ignored, INT64_MAX);
     f->remedy = REMEDY_RETRY_IGNORED;
     f->remedy_since = f->since;
     f->advice = "restore the row in webhook_handlers, or bind a function that does nothing if the "

@@ -122,6 +122,14 @@ bool health_has_provider(const struct health *h, const char *provider)
     return false;
 }
 
+bool has_cause(const struct health *h, const struct finding *f, enum finding_code code,
+               const char *subject)
+{
+    const struct finding *cause = findings_find(&h->findings, code, subject);
+
+    return cause != NULL && cause->severity >= f->severity;
+}
+
 bool is_over(const struct health *h, const struct finding *f)
 {
     enum { TWO_HOURS = 7200 };

@@ -65,6 +65,11 @@ enum status health_list_endpoints(const struct health *h,
                                   bool (*passes)(const struct conf_endpoint *),
                                   struct buf *names) MUST_CHECK;
 
+/* Returns whether an earlier finding with this code and subject can stand for f. It must be at
+ * least as severe, so that a notice never hides a warning. */
+bool has_cause(const struct health *h, const struct finding *f, enum finding_code code,
+               const char *subject);
+
 /* Returns whether a finding's last occurrence is so long ago that even an hourly check has seen it.
  * If it leaves nothing to do, it is then only a notice. */
 bool is_over(const struct health *h, const struct finding *f);

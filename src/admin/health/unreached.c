@@ -28,16 +28,6 @@ static enum severity severity_of_unreached(const struct health *h, const struct 
     return severity_of(count, h->thresholds.warn_ignored, INT64_MAX);
 }
 
-/* Returns whether an earlier rule has found why the events have got nowhere. A notice must not hide
- * a warning. */
-static bool has_cause(const struct health *h, const struct finding *f, enum finding_code code,
-                      const char *subject)
-{
-    const struct finding *cause = findings_find(&h->findings, code, subject);
-
-    return cause != NULL && cause->severity >= f->severity;
-}
-
 static bool is_explained(const struct health *h, const struct finding *f)
 {
     const struct finding *same = findings_find(&h->findings, f->code, f->subject);

@@ -36,6 +36,12 @@ class Filters(health_case.Case):
         self.filter("when = body:data.currency jpy")
         self.assertReports("it may be waiting for a rare event; arrived: usd (3)", "ok")
 
+    def test_a_test_event_hides_no_second_mistyped_pattern(self):
+        self.arrive("order.paid", test=True)
+        self.arrive("order.shipped")
+        self.filter("event_type = order.payd, order.shiped")
+        self.assertEqual([f["severity"] for f in self.reported()], ["warning", "ok"])
+
     @hook.slow
     def test_types(self):
         self.arrive("charge.succeeded")

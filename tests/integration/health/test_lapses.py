@@ -25,6 +25,17 @@ class Lapses(health_case.Case):
                          [("handler_missing", "warning", "billing", "order.paid", 1), ("handler_unmatched", "ok", "billing", None, 2)])
 
     @hook.long
+    def test_a_deleted_binding_beside_one_for_a_rare_type(self):
+        self.configure("forward = off")
+        self.db.sql(note("f") + bind("order.paid", "f(jsonb)"))
+        self.db.sql(bind("charge.dispute.created", "f(jsonb)"))
+        self.deliver(self.next_event())
+        self.db.sql("DELETE FROM webhook_handlers WHERE event_type = 'order.paid'")
+        for _ in range(2):
+            self.deliver(self.next_event())
+        self.assertEqual([(f["code"], f["severity"]) for f in self.findings()], [("handler_missing", "warning"), ("handler_unmatched", "ok")])
+
+    @hook.long
     def test_names_that_differ_only_in_a_quotation_mark(self):
         kept, dropped = '"f (1)"', '"f ""(1)"'
         for quoting in "off", "on":
