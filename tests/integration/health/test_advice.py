@@ -46,6 +46,37 @@ class MissingPrograms(health_case.Case):
         self.assertIn("first set the endpoint's api_key", self.findings()[0]["advice"])
 
 
+class Reconcile(health_case.Case):
+    """The route may have had the events of a time in which hookonce got no request."""
+
+    def setUp(self):
+        super().setUp()
+        self.configure("forward = %s/sink" % self.server.url)
+
+    def fetched_by(self, command):
+        self.hookonce(*command.split(), code=None)
+        return [row[0] for row in self.db.sql("SELECT event_id FROM webhook_inbox WHERE request ? 'recovered' ORDER BY 1")]
+
+    def test_a_silence_does_not_show_that_events_were_lost(self):
+        self.deliver(self.payment(days_ago=7))
+        self.age("7 days", "webhook_inbox", "received_at", "processed_at", "last_delivery_at")
+        self.db.empty("webhook_answers")
+        self.responses(200, "processed", "40 days", "6 days")
+        self.payment(days_ago=5)
+        self.assertEqual(self.fetched_by(self.findings()[0]["command"]), [])
+        self.assertIn("reviews_open", self.codes())
+        self.pay()
+        self.assertEqual([f["command"] for f in self.findings() if f["code"] == "endpoint_gap"], ["reconcile billing"])
+
+    def test_the_period_begins_with_the_first_request(self):
+        self.payment(days_ago=2.5 / 24)
+        self.responses(400, "signature_mismatch", "2 hours")
+        self.payment(days_ago=1.995 / 24)
+        self.assertEqual(self.fetched_by(self.findings()[0]["alternative"] + " --type invoice.paid"), ["evt_2"])
+        self.responses(200, "processed", "1 day", "1 day")
+        self.assertEqual(self.fetched_by(self.findings()[0]["alternative"]), ["evt_1", "evt_2"])
+
+
 class Filtered(health_case.Case):
     @hook.long
     def test_an_erased_event_needs_no_retry(self):
