@@ -32,6 +32,16 @@ enum {
     GROUP_WITHHELD
 };
 
+/* A cause selects real failures too, whose findings precede those of test events. */
+static void withdraw_skip(const struct health *h, struct finding *test)
+{
+    if (findings_failing(&h->findings, test->subject) == NULL)
+        return;
+    test->alternative = REMEDY_NONE;
+    if (test->remedy == REMEDY_SKIP)
+        test->remedy = REMEDY_DOCTOR;
+}
+
 static void add_cause(struct health *h, struct finding *f, const struct db_rows *rows, int row)
 {
     const char *error = db_value(rows, row, RULE_DETAIL);
@@ -40,8 +50,10 @@ static void add_cause(struct health *h, struct finding *f, const struct db_rows 
     f->event_type = db_value(rows, row, GROUP_TYPE);
     f->fingerprint = db_value(rows, row, GROUP_FINGERPRINT);
     f->test = db_true(rows, row, GROUP_TEST);
-    if (f->test)
+    if (f->test) {
         f->severity = SEVERITY_OK;
+        withdraw_skip(h, f);
+    }
     findings_add(&h->findings, f, "%s",
                  error != NULL ? ADVICE(error, view_label(error)) : "no error was recorded");
 }

@@ -34,9 +34,15 @@ static void classify_unsent(struct health *h, struct finding *f, const struct db
         if (h->queues.unsent_seconds == 0)
             h->queues.unsent_seconds = h->queues.real.seconds;
     } else if (endpoint != NULL && is_orphan(conf_endpoint(h->conf, endpoint), f->subject)) {
+        const struct conf_sink *sink = health_sink(h, f->subject);
+
         f->code = FINDING_FORWARDS_ORPHANED;
         f->severity = severity_of(h->now - f->since, INT64_MIN, h->thresholds.crit_age);
-        f->alternative = REMEDY_SINK_SKIP;
+        if (sink == NULL || sink->forwarded == NULL)
+            f->alternative = REMEDY_SINK_SKIP;
+        else /* that remedy would also discard the forwards of the sink's current endpoint */
+            f->advice =
+                "another endpoint has this forward now: restore the former endpoint's name and forward until these are sent, or skip each of its events";
         f->sink = f->subject;
         snprintf(f->endpoint, sizeof(f->endpoint), "%s", endpoint);
         findings_add(&h->findings, f, "endpoint %s no longer has this forward", endpoint);

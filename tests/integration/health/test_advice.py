@@ -96,6 +96,27 @@ class Filtered(health_case.Case):
         self.assertEqual((self.codes(), self.monitor_findings()), ([], []))
 
 
+class Skipping(health_case.Case):
+    def test_a_test_event_s_remedy_spares_real_events(self):
+        for n in "1", "2":
+            self.deliver(hook.paid("evt_" + n, "in_" + n, amount_paid="12.50"), "parked")
+        self.db.sql("UPDATE webhook_inbox SET test = true WHERE event_id = 'evt_1'")
+        self.assertEqual([(f["severity"], bool(f["alternative"])) for f in self.findings()], [("warning", True), ("ok", False)])
+        self.ok("skip", "evt_2", "--note", "booked by hand", "--yes")
+        self.assertEqual([(f["severity"], bool(f["alternative"])) for f in self.findings()], [("ok", True)])
+
+    def test_a_renamed_endpoint_s_remedy_spares_the_new_forwards(self):
+        self.configure("forward = crm\n" + self.sink)
+        self.deliver(self.next_event())
+        with open(self.conf) as conf:
+            self.write(conf.read().replace("endpoint billing", "endpoint shop"))
+        self.deliver(self.next_event())
+        self.assertEqual([(f["code"], f["alternative"]) for f in self.findings()], [("forwards_orphaned", None)])
+        self.drain_queue()
+        self.ok("skip", "evt_1", "--note", "applied by hand", "--yes")
+        self.assertEqual((self.codes(), len(self.server.requests)), ([], 1))
+
+
 class RemovedForward(health_case.Case):
     @hook.slow
     def test_is_not_said_to_be_retried(self):
