@@ -17,6 +17,16 @@ static bool is_unknown(const struct conf *conf, const char *name)
     return conf_endpoint(conf, name) == NULL && conf_sink(conf, name) == NULL;
 }
 
+/* A problem of the whole site, such as a stopped worker, may affect the endpoint too. */
+static void print_no_findings(const struct health *health, const char *subject)
+{
+    if (subject == NULL || health->findings.verdict == SEVERITY_OK)
+        puts("no problems found");
+    else
+        printf("no finding names %s, but the site's status is %s: run causes without --endpoint\n",
+               subject, severity_name(health->findings.verdict));
+}
+
 static enum status print_causes(struct command *c, const struct health *health)
 {
     const char *subject = health->failure == ST_OK ? c->value[ENDPOINT] : NULL;
@@ -27,7 +37,7 @@ static enum status print_causes(struct command *c, const struct health *health)
         names_warn(NAMES_ENDPOINT, c->conf, subject);
     if (!c->json) {
         if (health_report_findings(health, subject) == 0 && !unknown)
-            puts("no problems found");
+            print_no_findings(health, subject);
         return health->failure;
     }
     buf_init(&out, HEALTH_REPORT_MAX);

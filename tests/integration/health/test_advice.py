@@ -38,6 +38,12 @@ class MissingPrograms(health_case.Case):
         run = self.hookonce("causes", "--endpoint", "biling", code=None)
         self.assertEqual((run.stdout, run.stderr), ("", "hookonce: the configuration has no endpoint biling; its endpoints: billing\n"))
 
+    def test_an_endpoint_without_a_worker_is_not_healthy(self):
+        self.configure("mode = async")
+        self.pay()
+        self.age("1 hour", "webhook_inbox", "available_at")
+        self.assertIn("but the site's status is critical", self.ok("causes", "--endpoint", "billing"))
+
     def test_reconcile_needs_an_api_key(self):
         self.responses(503, "database_unavailable", "2 days", "2 days")
         self.assertNotIn("api_key", self.findings()[0]["advice"])
