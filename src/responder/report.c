@@ -463,6 +463,8 @@ void report_count_response(const struct request *r, const struct conf *conf,
     describe_response(r, status, &one);
     if (is_junk(r))
         snprintf(one.reason, sizeof(one.reason), REJECTION_JUNK);
+    if (status == ST_OK && r->challenge != NULL && r->verified == NULL)
+        one.test = true; /* anyone can send it, so it must not end a finding as a delivery does */
     response_counts_add(counts, &one);
     if ((one.http >= 500 || r->meant_for != NULL) && r->verified != NULL && r->challenge == NULL) {
         count_failed_events(r, &one, &counts->failed_events);

@@ -56,6 +56,17 @@ class Stripe(health_case.Case):
         self.assertEqual(self.codes(), ["deliveries_rejected"])
 
 
+@health_case.repeats_if_stalled
+class Ping(health_case.Case):
+    def test_an_unsigned_ping_does_not_prove_the_secret(self):
+        self.write_conf("[endpoint billing]", "path = /shop", "provider = woocommerce", "secret = not the shop's secret")
+        self.responses(400, "signature_mismatch", "5 hours", "1 hour")
+        responder = self.responder()
+        self.assertEqual(responder.post("/shop", b"webhook_id=1", {"CONTENT_TYPE": "application/x-www-form-urlencoded"}).status, 200)
+        health_case.flush(responder)
+        self.assertEqual([(f["code"], f["severity"]) for f in self.findings()], [("deliveries_rejected", "warning")])
+
+
 @hook.slow
 class EveryProvider(every_sender.Case):
     HANDLER = "CREATE FUNCTION effect(jsonb, jsonb) RETURNS void LANGUAGE sql AS ''"
