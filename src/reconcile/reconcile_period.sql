@@ -44,11 +44,15 @@ SELECT extract(epoch FROM (period ->> 'from')::timestamptz)::bigint, extract(epo
 -- Returns the time from which events may be missing. That is the earliest of:
 -- - $last_receipt, the last receipt before the period, unless an earlier run has covered it;
 -- - an hour before a request that failed, was rejected or was misrouted, unless an earlier run has covered it;
--- - the start of an incomplete run, unless a later run has covered it;
+-- - the start of an open review, unless a run has covered it;
+-- - what is still listed of a failed run's period, even if it is covered, because only that resolves its review;
 -- - the end of the last covered period.
 -- $oldest_listed is the oldest time that the provider lists.
 WITH covered AS (
   SELECT tstzrange(covered_from, covered_until, '[]') AS period FROM webhook_reconciled WHERE endpoint = $endpoint
+), reviews AS (
+  SELECT (detail ->> 'from')::timestamptz AS at, NOT detail ? 'whole_period' AS is_of_run FROM webhook_reviews
+   WHERE (provider, endpoint, reason) = ($provider, $endpoint, 'reconcile_incomplete') AND resolved_at IS NULL AND detail ? 'from'
 ), starts (at) AS (
   SELECT to_timestamp($last_receipt)
    UNION ALL
@@ -57,10 +61,10 @@ WITH covered AS (
   SELECT hour - interval '1 hour' FROM webhook_answers
    WHERE endpoint = $endpoint AND status >= 400 AND NOT test AND hour > to_timestamp($oldest_listed)
    UNION ALL
-  SELECT (detail ->> 'from')::timestamptz FROM webhook_reviews
-   WHERE (provider, endpoint, reason) = ($provider, $endpoint, 'reconcile_incomplete') AND resolved_at IS NULL
+  SELECT at FROM reviews
 )
-SELECT floor(extract(epoch FROM least(min(at), (SELECT upper(period) FROM covered))))::bigint
+SELECT floor(extract(epoch FROM least(min(at), (SELECT upper(period) FROM covered),
+                                      (SELECT min(greatest(at, to_timestamp($oldest_listed))) FROM reviews WHERE is_of_run))))::bigint
   FROM starts
  WHERE NOT EXISTS (SELECT FROM covered WHERE period @> greatest(at, to_timestamp($oldest_listed)))
 

@@ -14,6 +14,15 @@
 
 enum { SUBJECT_MAX = 320, TEXT_MAX = 1024 };
 
+/* --since turns off the holding back of events, so advice that adds it must say when that is safe.
+ */
+static const char *since_condition(const struct reconcile *r)
+{
+    if (r->since_given || !reconcile_has_route(r->endpoint))
+        return "";
+    return "and if the route has had none of the missing events directly, ";
+}
+
 /* The command takes each option once, so this adds only what the run has lacked. */
 const char *reconcile_advise_type(const struct reconcile *r, const char *type,
                                   char out[RECONCILE_ADVICE_MAX])
@@ -26,12 +35,12 @@ const char *reconcile_advise_type(const struct reconcile *r, const char *type,
     text_utc(r->since, since);
     if (audience_get() != AUDIENCE_TERMINAL) {
         snprintf(out, RECONCILE_ADVICE_MAX,
-                 "on the endpoint's page, fetch since %s%s%s with type %s", since,
-                 r->until_given ? " until " : "", r->until_given ? text_utc(r->until, until) : "",
-                 type);
+                 "%son the endpoint's page, fetch since %s%s%s with type %s", since_condition(r),
+                 since, r->until_given ? " until " : "",
+                 r->until_given ? text_utc(r->until, until) : "", type);
         return out;
     }
-    len = snprintf(out, RECONCILE_ADVICE_MAX, "%s",
+    len = snprintf(out, RECONCILE_ADVICE_MAX, "%s%s", since_condition(r),
                    replaces ? "instead of your --type, give" : "add");
     if (!r->since_given)
         len += snprintf(out + len, RECONCILE_ADVICE_MAX - (size_t)len, " --since %s", since);
@@ -41,9 +50,11 @@ const char *reconcile_advise_type(const struct reconcile *r, const char *type,
     return out;
 }
 
-/* A review is read in the CLI. The dashboard shows it without its advice. */
+/* A review is read in the CLI. The dashboard shows it without its advice. A failed run is repeated
+ * as it was given: without --since, reconcile_gap finds its period. */
 static void write_advice(const struct reconcile *r, const struct shortfall *s, char out[TEXT_MAX])
 {
+    const bool has_since = r->since_given || s->whole_period;
     char since[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
 
     if (s->from == 0 || s->before_rerun == NULL)
@@ -53,8 +64,9 @@ static void write_advice(const struct reconcile *r, const struct shortfall *s, c
                  s->before_rerun, r->endpoint->name, text_utc(s->from, since),
                  text_utc(s->until, until), s->advice);
     else
-        snprintf(out, TEXT_MAX, "%s, run hookonce reconcile %s --since %s%s%s%s%s%s; %s",
-                 s->before_rerun, r->endpoint->name, text_utc(s->from, since),
+        snprintf(out, TEXT_MAX, "%s, %srun hookonce reconcile %s%s%s%s%s%s%s%s; %s",
+                 s->before_rerun, has_since ? since_condition(r) : "", r->endpoint->name,
+                 has_since ? " --since " : "", has_since ? text_utc(s->from, since) : "",
                  r->until_given ? " --until " : "", r->until_given ? text_utc(r->until, until) : "",
                  s->type != NULL ? " --type '" : "", s->type != NULL ? s->type : "",
                  s->type != NULL ? "'" : "", s->advice);

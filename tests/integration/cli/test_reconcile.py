@@ -181,6 +181,19 @@ class Period(Case):
         self.run_()
         self.assertEqual(self.db.count("ledger_entries"), 2)
 
+    def test_next_night_makes_up_for_a_failed_run(self):
+        """The failed run's period begins within that of the night before."""
+        api = self.api([])
+        self.configure_api(api)
+        self.had("invoice.paid")
+        self.db.sql("UPDATE webhook_inbox SET processed_at = received_at")
+        self.run_()
+        api.faults = [401]
+        self.run_(code=1)
+        self.db.sql("UPDATE webhook_reviews SET detail = detail || jsonb_build_object('from', now() - interval '4 days')")
+        self.run_()
+        self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), 0)
+
     def test_beyond_the_providers_list(self):
         self.silence(40)
         self.assertIn("lists only the last 30 days", self.run_(code=1)[1])
@@ -587,6 +600,20 @@ class Direct(Case):
         self.assertCountEqual([json.loads(request.body)["id"] for request in self.shop.requests], ["evt_" + name for name in sent])
         self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), reviews)
         return output
+
+    def test_advice_after_a_failure_still_holds_back(self):
+        self.webhooks(self.route)
+        self.occurs("direct", 0)
+        self.stripe.faults = [401]
+        self.run_(code=1)
+        self.run_(*self.advised(), code=1)
+        self.check_run(sent=[], reviews=1)
+
+    def test_advice_for_a_type_names_the_route(self):
+        self.webhooks(HOST + hook.PATH, changed=time.time() - 300)
+        self.occurs("direct", 0, event_type="a.rare")
+        for advice in self.run_(code=1)[1], self.db.one("SELECT detail ->> 'advice' FROM webhook_reviews"):
+            self.assertRegex(advice, "the route has had none .* --since")
 
     def test_front(self):
         self.forward("rule = front")
