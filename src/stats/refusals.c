@@ -110,7 +110,7 @@ static void note_for_file(const char *conf_path, const struct refused_request *r
     int fd;
 
     if (!shared_file_name("refusals", conf_path, "", path) ||
-        (fd = shared_file_open(path, may_create_file(conf_path))) < 0)
+        (fd = shared_file_open(path, may_create_file(conf_path), LOCK_BRIEFLY)) < 0)
         return;
     memset(&one, 0, sizeof(one)); /* the padding too */
     one.size = sizeof(one);
@@ -209,7 +209,7 @@ void refusals_collect(const struct conf *conf, struct response_counts *counts)
 
     if (conf->errors[JOB_RECEIVE] != NULL || conf->count == 0 ||
         !shared_file_name("refusals", conf->source, "", path) ||
-        (fd = shared_file_open(path, false)) < 0)
+        (fd = shared_file_open(path, false, LOCK_BRIEFLY)) < 0)
         return;
     load(fd, &refusals);
     for (int i = 0; i < refusals.count; i++) {

@@ -214,7 +214,7 @@ static void follow_link(const struct visit *v, const char *salt, struct response
     if (!shared_file_name("counts", v->conf->source, salt, link) ||
         readlink(link, former, sizeof(former) - 1) < 0 || strcmp(former, v->path) == 0)
         return;
-    fd = shared_file_open(former, true);
+    fd = shared_file_open(former, true, LOCK_BRIEFLY);
     if (fd < 0)
         return;
     unlink(link);
@@ -254,7 +254,8 @@ static void claim_timer(struct visit *v, struct header *header, bool needed)
 static bool sync_file(struct visit *v, struct response_counts *counts, const struct db *db)
 {
     const struct response_counts none = {0};
-    int fd = shared_file_open(v->path, v->gathers || response_counts_pending(counts));
+    int fd = shared_file_open(v->path, v->gathers || response_counts_pending(counts),
+                              counts->failed_events.count > 0 ? LOCK_PATIENTLY : LOCK_BRIEFLY);
     struct header header;
     bool due;
 

@@ -12,7 +12,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-enum { LOCK_TRIES = 20, LOCK_TRY_MS = 5 };
+enum { LOCK_TRY_MS = 5 };
 
 /* A web server and a command may reach a file by different paths. Only its directory is resolved,
  * so that the result is the same while the file is missing. */
@@ -39,12 +39,12 @@ bool shared_file_name(const char *kind, const char *conf_path, const char *salt,
     return true;
 }
 
-int shared_file_open(const char *path, bool create)
+int shared_file_open(const char *path, bool create, enum lock_tries tries)
 {
     int fd =
         open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | (create ? O_CREAT : 0), 0600);
 
-    for (int i = 0; fd >= 0 && i < LOCK_TRIES; i++) {
+    for (int i = 0; fd >= 0 && i < (int)tries; i++) {
         if (flock(fd, LOCK_EX | LOCK_NB) == 0)
             return fd;
         clock_jitter(0, LOCK_TRY_MS, INT64_MAX);

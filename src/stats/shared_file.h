@@ -14,9 +14,15 @@
 bool shared_file_name(const char *kind, const char *conf_path, const char *salt,
                       char path[RUNTIME_DIR_MAX]) MUST_CHECK;
 
+/* How often to try a lock, about every 2.5 ms. */
+enum lock_tries {
+    LOCK_BRIEFLY = 20,
+    LOCK_PATIENTLY = 2000 /* for a process that holds the only record of a lost event */
+};
+
 /* Opens and locks a file. Returns -1 if there is no file, or if it stays locked: a stopped process
  * must not block the others. */
-int shared_file_open(const char *path, bool create) MUST_CHECK;
+int shared_file_open(const char *path, bool create, enum lock_tries tries) MUST_CHECK;
 
 /* Return whether all of the bytes were read or written. */
 bool shared_file_read(int fd, void *to, size_t len) MUST_CHECK;

@@ -1,4 +1,5 @@
 """No silent failure: failed events, test traffic and misrouted deliveries are recorded as such."""
+import concurrent.futures
 import contextlib
 import fcntl
 import glob
@@ -80,6 +81,15 @@ class Failures(Signals):
             self.assertEqual(response.status, 200)
             self.assertIn(b"broken", response.body)
             self.assertNotIn(b"No results", response.body)
+
+    def test_failure_waits_for_the_counts_file(self):
+        """In a burst, the other requests keep the file locked."""
+        self.fail_event()
+        path, = glob.glob(self.env["TMPDIR"] + "/hookonce-*/" + 16 * "[0-9a-f]")
+        with concurrent.futures.ThreadPoolExecutor() as pool, open(path) as f:
+            fcntl.flock(f, fcntl.LOCK_EX)
+            concurrent.futures.wait([pool.submit(self.cgi, hook.paid("evt_2"))], 0.7)
+        hook.wait_for(lambda: self.hookonce("find", "billing", code=None).stdout and len(self.open()) == 2, 30)
 
     def test_skip(self):
         self.fail_event()
