@@ -93,6 +93,16 @@ enum status reconcile_had_thin(struct reconcile *r, bool *had)
                : has_thin_binding(r, had);
 }
 
+enum status reconcile_had_live(struct reconcile *r, bool *had)
+{
+    enum status status = read_seen_types(r);
+
+    *had = false;
+    for (int i = 0; status == ST_OK && i < r->seen_types->count; i++)
+        *had = *had || db_number(r->seen_types->rows, i, SEEN_LIVEMODE) == 1;
+    return status;
+}
+
 /* Returns whether the endpoint received the event's type before the event was created or, with
  * since_given, at any time. */
 static bool type_seen_before(const struct reconcile *r, const struct provider_event *event)

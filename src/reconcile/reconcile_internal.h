@@ -163,6 +163,8 @@ enum status reconcile_unreadable(struct reconcile *r, const char *id);
 /* Tells whether the endpoint has received thin events, from 30 days before r->since on, or may get
  * some for which a handler is bound. */
 enum status reconcile_had_thin(struct reconcile *r, bool *had) MUST_CHECK;
+/* Tells whether the endpoint has received events of live mode, from 30 days before r->since on. */
+enum status reconcile_had_live(struct reconcile *r, bool *had) MUST_CHECK;
 /* Warns once if the event's API version is not the usual one of the endpoint's webhooks. */
 enum status reconcile_check_version(struct reconcile *r,
                                     const struct provider_event *event) MUST_CHECK;

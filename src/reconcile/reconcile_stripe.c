@@ -535,10 +535,31 @@ static enum status fetch_objects(struct reconcile *r)
     return status;
 }
 
+/* A key of test mode lists no live event, so a run with it would seem complete, and could give test
+ * events to live handlers. As in list_account.c, a user who names the period and the type decides.
+ */
+static enum status check_key_mode(struct reconcile *r)
+{
+    bool live = r->endpoint->livemode == 1;
+    enum status status = ST_OK;
+
+    if (strstr(r->endpoint->api_key, "_test_") == NULL || (r->since_given && r->type != NULL))
+        return ST_OK;
+    if (r->endpoint->livemode < 0)
+        status = reconcile_had_live(r, &live);
+    if (!live)
+        return status;
+    return reconcile_fail(r, ST_CONF,
+                          "api_key is for test mode, but the endpoint receives live events: use a "
+                          "live key or, if the endpoint is only for tests, set livemode = false");
+}
+
 enum status reconcile_stripe(struct reconcile *r)
 {
-    enum status status = read_subscriptions(r);
+    enum status status = check_key_mode(r);
 
+    if (status == ST_OK)
+        status = read_subscriptions(r);
     if (status == ST_OK)
         status = reconcile_each_account(r, recover_lists);
     if (status == ST_OK && !r->dry_run && !stop_requested())

@@ -105,7 +105,7 @@ class Installation:
         self.addCleanup(lambda: subprocess.run("tail -n 30 home/me/*.log var/log/apache2/*", shell=True, cwd=self.host.dir))  # shown on failure
         self.adapt()
         self.host.fill(self.db.public.partition("&sslrootcert")[0])
-        self.host.write(CONF, "forward = %s/orders\napi = %s\napi_key = rk_test_1\n" % (self.application.url, self.api.url), "a")
+        self.host.write(CONF, "forward = %s/orders\napi = %s\napi_key = rk_live_1\n" % (self.application.url, self.api.url), "a")
         self.cron()
         self.port = self.host.serve()
         self.check_forward()

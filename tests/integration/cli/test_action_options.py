@@ -169,7 +169,7 @@ class Options(hook.Case):
 
     def configure(self, late="forward = late", database=None):
         url = self.app.url
-        endpoints = {"shop": "forward = app", "desk": "forward = " + url, "halted": "", "news": late, "books": "api = %s\napi_key = rk_test_x" % url}
+        endpoints = {"shop": "forward = app", "desk": "forward = " + url, "halted": "", "news": late, "books": "api = %s\napi_key = rk_live_x" % url}
         self.write_conf(*("[endpoint {0}]\npath = /{0}\nprovider = stripe\nsecret = {1}\n{2}".format(name, hook.SECRET, lines) for name, lines in endpoints.items()),
                         "[forward app]\nurl = " + url, "[forward late]\nurl = " + url if late else "",
                         *("[sink %s]\ntype = http\nurl = %s\nsecret = whsec_c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0\naggregate_type = %s" % (name, url, name) for name in ("crm", "mail")),

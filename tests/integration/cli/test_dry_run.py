@@ -51,7 +51,7 @@ class DryRun(ActionCase):
         missed = {**json.loads(hook.paid("evt_missed", "in_missed")), "created": int(time.time()) - 600}
         api = Receiver(lambda r: (200, {}, json.dumps({"data": [missed] * r.path.startswith("/v1/events"), "has_more": False}).encode()))
         self.addCleanup(api.close)
-        self.configure("api = %s\napi_key = rk_test_x\nforward = %s" % (api.url, api.url))
+        self.configure("api = %s\napi_key = rk_live_x\nforward = %s" % (api.url, api.url))
         self.dead_events("evt_a", "evt_b", "evt_old")
         self.dead_messages("msg_a", "msg_b")
         self.db.sql("UPDATE webhook_inbox SET received_at = '2020-01-01', processed_at = '2020-01-01' WHERE event_id = 'evt_old'")

@@ -18,7 +18,7 @@ from dispatch_case import Dispatch
 from receiver import Receiver
 from sql_handlers import bind, note
 
-KEY = "rk_test_4711"
+KEY = "rk_live_4711"
 DAY = 86400
 HOST = "https://hooks.example"
 
@@ -534,6 +534,23 @@ class Incomplete(Case):
         self.db.sql("GRANT INSERT ON webhook_reconciled TO " + role)
         self.run_()
         self.assertFinding(False)
+
+    def test_key_of_test_mode_after_going_live(self):
+        """The webhook of test mode is deleted, as the guide says, and api_key is forgotten."""
+        listed = json.dumps({"data": [event(1, "a.b", self.now - 60, livemode=False)]}).encode()
+        api = self.receiver(lambda request: (200, {}, listed if "/v1/events" in request.path else b'{"data": []}'))
+        api.probe_answer = None
+        self.had("a.b", 2 * DAY)
+        self.db.sql("UPDATE webhook_inbox SET livemode = false")
+        self.configure_api(api, key="rk_test_1")
+        self.assertIn("evt_1 a.b missing", self.run_("--dry-run")[0])
+        self.had("a.b", DAY)
+        for setting in "", "livemode = true":
+            self.configure_api(api, key="rk_test_1", billing=setting)
+            self.assertIn("api_key is for test mode", self.run_(code=3)[1])
+        self.assertEqual((self.effects(), self.db.counts("webhook_reconciled", "webhook_reviews")), ([], [0, 1]))
+        self.configure_api(api, key="rk_test_1", billing="livemode = false")
+        self.run_()
 
     def connect(self, account):
         """The second account's list does not name the account in its events."""

@@ -47,7 +47,7 @@ class Actions(ActionCase):
     def test_fetching_for_a_route_needs_a_confirmation(self):
         api = Receiver(lambda r: (200, {}, b'{"data": [], "has_more": false}'))
         self.addCleanup(api.close)
-        self.configure("api = {0}\napi_key = rk_test_shop\nforward = {0}/route\nrule = front".format(api.url))
+        self.configure("api = {0}\napi_key = rk_live_shop\nforward = {0}/route\nrule = front".format(api.url))
         self.assertIn("nothing was sent", " ".join(self.do(deed="ask", id="shop").texts))
         question = self.do(409, deed="ask", id="shop", since="5d", until="4d", type="--all")
         self.assertIn("applied twice", " ".join(question.texts))
@@ -64,17 +64,17 @@ class Actions(ActionCase):
         self.dead_events("a")
         self.ask("events")
         self.configure("api = %s\napi_key = env:SHOP_KEY" % api.url, database="env:SHOP_DB")
-        dashboard = hook.Responder({**self.env, "SHOP_DB": other.url, "SHOP_KEY": "rk_test_other"}, program=PROGRAM)
+        dashboard = hook.Responder({**self.env, "SHOP_DB": other.url, "SHOP_KEY": "rk_live_other"}, program=PROGRAM)
         self.addCleanup(dashboard.stop)
 
         def request(path, **form):
             body = urllib.parse.urlencode({**form, "token": self.cookie.split("=")[1]}).encode() if form else b""
             return dashboard.request(hook.variables(body, "POST" if form else "GET", path, {**ORIGIN, "Cookie": self.cookie}, REQUEST_URI=path,
-                                                    REMOTE_USER="anna", SHOP_DB=self.db.url, SHOP_KEY="rk_test_shop"), body).body
+                                                    REMOTE_USER="anna", SHOP_DB=self.db.url, SHOP_KEY="rk_live_shop"), body).body
         self.assertEqual(json.loads(request("/status.json"))["resting"], 1)
         self.assertIn(b"1 requeued", request("/do", deed="retry", id="a"))
         request("/do", deed="ask", id="shop", since="5d")
-        self.assertEqual({r.headers["Authorization"] for r in api.requests}, {"Bearer rk_test_shop"})
+        self.assertEqual({r.headers["Authorization"] for r in api.requests}, {"Bearer rk_live_shop"})
 
     @hook.slow
     def test_still_running(self):

@@ -26,7 +26,7 @@ class Decisions(ActionCase):
                     "CREATE TABLE opened (door int);"
                     "CREATE FUNCTION opens(e jsonb) RETURNS void LANGUAGE sql AS $$ INSERT INTO opened SELECT (e ->> 'door')::int WHERE e ? 'door' $$;"
                     "INSERT INTO webhook_handlers VALUES ('stripe', 'fails', 'fails(jsonb)'), ('stripe', 'asks', 'asks(jsonb)'), ('hmac', 'ping', 'opens(jsonb)')")
-        self.configure("mode = auto\nforward = app\nforward = gone\napi_key = sk_test_x\napi = {0}/api\n"
+        self.configure("mode = auto\nforward = app\nforward = gone\napi_key = sk_live_x\napi = {0}/api\n"
                        "[endpoint strict]\npath = /strict\nprovider = stripe\nsecret = {1}\nmode = sync\n"
                        "[endpoint custom]\npath = /custom\nprovider = hmac\nsecret = {1}\nheader = X-Signature\nid = body:id\ntype = is:ping\n"
                        "[sink app]\ntype = http\nurl = {0}/app\nonce = on\nevent_type = order.*\n"

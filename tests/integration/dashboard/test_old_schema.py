@@ -29,7 +29,7 @@ class OldSchema(Program):
         self.addCleanup(self.old.close)
         hook.psql(self.old.url, "".join("BEGIN;\n%sCOMMIT;\n" % hook.include(path) for path in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[:23]))
         self.write("database = %s\npage_operators = anna\n[endpoint shop]\npath = /webhooks/shop\nprovider = stripe\nsecret = whsec_x\n"
-                   "api_key = sk_test_x\napi = http://127.0.0.1:%d\nforward = http://127.0.0.1:%d/\n" % (self.old.url, *[hook.free_port()] * 2))
+                   "api_key = sk_live_x\napi = http://127.0.0.1:%d\nforward = http://127.0.0.1:%d/\n" % (self.old.url, *[hook.free_port()] * 2))
 
     @hook.slow
     def test_commands(self):

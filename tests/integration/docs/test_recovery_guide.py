@@ -35,7 +35,7 @@ class Recovery(Forward):
         self.addCleanup(hook.psql, hook.CONNINFO, "DROP DATABASE IF EXISTS %s_old WITH (FORCE)" % self.db.name)
 
     def site(self, *keys):
-        self.write_conf("%sapi = %s\napi_key = rk_test_1\nforward = billing\n%s" % (STRIPE, self.api.url, self.sink("billing", "once = on", *keys)))
+        self.write_conf("%sapi = %s\napi_key = rk_live_1\nforward = billing\n%s" % (STRIPE, self.api.url, self.sink("billing", "once = on", *keys)))
 
     def route(self, request):
         name, key = request.headers["Hookonce-Event-Id"], request.headers["Hookonce-Key"]

@@ -84,7 +84,7 @@ class Latest(Case):
         missed = json.loads(event("missed", object="event", created=int(time.time()) - 3600))
         api = Receiver(lambda r: (200, {}, json.dumps({"data": [missed], "has_more": False}).encode()) if "/v1/" in r.path else 403)
         self.addCleanup(api.close)
-        self.forward("latest = on", endpoint="api = %s\napi_key = rk_test_1" % api.url)
+        self.forward("latest = on", endpoint="api = %s\napi_key = rk_live_1" % api.url)
         self.deliver(event("live", created=int(time.time())))
         self.cli("reconcile", "billing", "--since", "1d", "--type", "order.paid")
         self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["live"], ["missed"]))

@@ -213,7 +213,7 @@ class Sources(Case):
         missed = json.loads(event("cancelled", object="event", created=NOW - 1800))
         api = Receiver(lambda r: (200, {}, json.dumps({"data": [missed], "has_more": False}).encode()) if "/v1/" in r.path else 403)
         self.addCleanup(api.close)
-        self.forward(*LATEST, endpoint="api = %s\napi_key = rk_test_1" % api.url)
+        self.forward(*LATEST, endpoint="api = %s\napi_key = rk_live_1" % api.url)
         self.arrive("active", 3600)
         self.cli("reconcile", "billing", "--since", "1d", "--type", "order.paid")
         self.assertEqual(self.sent(), ["cancelled"])

@@ -85,7 +85,7 @@ class Paths(Forward, ListCase):
         missed = json.loads(event("evt_1", object="event", created=int(time.time()) - 3600))
         api = Receiver(lambda r: (200, {}, json.dumps({"data": [missed], "has_more": False}).encode()) if "/v1/" in r.path else 403)
         self.addCleanup(api.close)
-        self.forward(endpoint="api = %s\napi_key = rk_test_1" % api.url)
+        self.forward(endpoint="api = %s\napi_key = rk_live_1" % api.url)
         self.cli("reconcile", "billing", "--since", "1d", "--type", "order.paid")
         request, = self.dispatch()
         self.assertEqual((json.loads(request.body), request.headers["Content-Type"]), (missed, "application/json"))

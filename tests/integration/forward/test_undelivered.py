@@ -40,7 +40,7 @@ class Rows(Forward):
         self.shown, self.undone, self.applied, self.listed = set(), set(), [], []
         self.api = Receiver(lambda r: (200, {}, json.dumps({"data": self.listed, "has_more": False}).encode()) if "/v1/" in r.path else 403)
         self.addCleanup(self.api.close)
-        self.api_keys = "api = %s\napi_key = rk_test_1\n" % self.api.url
+        self.api_keys = "api = %s\napi_key = rk_live_1\n" % self.api.url
         self.app.answer = self.route
         self.forward()
 

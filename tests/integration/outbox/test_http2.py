@@ -94,7 +94,7 @@ class Http2(Forward):
         self.assertEqual(len(self.connections("evt_drop")), 1)
 
     def test_reconcile_retries_a_timeout_on_a_new_connection(self):
-        self.write_conf(STRIPE + "api = https://127.0.0.1:%d/hang\napi_key = rk_test_1" % self.port)
+        self.write_conf(STRIPE + "api = https://127.0.0.1:%d/hang\napi_key = rk_live_1" % self.port)
         run = self.hookonce("reconcile", "billing", "--since", "1h", code=None, SSL_CERT_FILE=str(self.certificate.path))
         self.assertIn("HTTP 404", run.stderr)
         self.assertEqual(self.connections("hang")[:2], [1, 2])

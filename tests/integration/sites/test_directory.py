@@ -83,7 +83,7 @@ class Maintenance(Directory):
         api = Receiver(lambda request: (200, {}, json.dumps(
             {"object": "list", "data": [event], "has_more": False} if request.path.startswith("/v1/events") else {"data": [], "next_page_url": None}).encode()))
         self.addCleanup(api.close)
-        self.site("keyed", more="api_key = rk_test_1\napi = " + api.url)
+        self.site("keyed", more="api_key = rk_live_1\napi = " + api.url)
         self.site("plain")
         args = ("reconcile", "--since", "1d", "--type", "invoice.paid")
         keyed, plain = json.loads(self.run_(*args, "--json", "--dry-run", code=1).stdout)["sites"]
