@@ -1,8 +1,8 @@
 """What one forward costs PostgreSQL on shared hosting: plain CGI with the archive's configuration, whose drain sends it.
     [B=BUILD] python3 tests/bench/cgi_forward.py [--forwards N] [--pause SECONDS] [--verbose] [--baseline BUILD]
 
-Each build has three sites, each on a server of its own: one logs its statements, one is timed, and one is timed
-without its drain, which shows the cost of the delivery alone.
+Each build has four sites, each on a server of its own. One logs its statements, and the others are timed: as shipped, without
+the drain, which shows the cost of the delivery alone, and behind PgBouncer in transaction mode, which PGBOUNCER may name.
 """
 import re
 import statistics
@@ -11,6 +11,7 @@ import time
 import deployment
 import hook
 from bench import PATH, sh
+from pooler import Pooler
 from sink_receiver import Receiver
 
 ARCHIVE_CONF = hook.ROOT + "/httpd-conf/packaging/tarball/home.conf"
@@ -18,11 +19,17 @@ WARM_UP = 2  # forwards that register the sink and fill the server's caches
 
 
 class Site:
-    def __init__(self, stack, build, *settings, drains=True):
+    def __init__(self, stack, build, *settings, drains=True, pooled=False):
         self.server = deployment.Server(stack, "autovacuum = off", *settings)
         self.build, self.db, self.receiver, self.sent = build, self.server.database(build), Receiver(), []
+        url, self.pooler = self.db.url, None
+        if pooled:
+            self.pooler = Pooler(self.server.dir + "/pg/sock")
+            stack.callback(self.pooler.close)
+            url = self.pooler.url(self.db.name)
+            hook.psql(url, "SELECT")  # opens the session that stays
         with open(ARCHIVE_CONF) as f:
-            conf = f.read().replace("\ndatabase =", "\ndatabase = " + self.db.url).replace("\nsecret =", "\nsecret = " + hook.SECRET)
+            conf = f.read().replace("\ndatabase =", "\ndatabase = " + url).replace("\nsecret =", "\nsecret = " + hook.SECRET)
         if not drains:
             conf = re.sub(r"(?m)^drain = .*", "", conf)
         self.env = self.server.site(conf + deployment.forward_to(self.receiver))
@@ -36,13 +43,18 @@ class Site:
         assert response.status == 200, response
         if self.drains:
             hook.wait_for(lambda: len(self.receiver.deliveries) >= len(self.sent), what="the forward")
-        hook.wait_for(lambda: self.server.processes() <= self.resident, 30, "the end of the drain")
+        hook.wait_for(self.is_idle, 30, "the end of the drain")
+
+    def is_idle(self):
+        if self.pooler:
+            return not any(self.db.name in client for client in self.pooler.command("SHOW CLIENTS"))
+        return self.server.processes() <= self.resident
 
 
 class Measurement:
     def __init__(self, stack, build):
-        self.sites = Site(stack, build, "log_statement = all"), Site(stack, build), Site(stack, build, drains=False)
-        self.logged, self.timed, self.undrained = self.sites
+        self.sites = Site(stack, build, "log_statement = all"), Site(stack, build), Site(stack, build, drains=False), Site(stack, build, pooled=True)
+        self.logged, self.timed, self.undrained, self.pooled = self.sites
         for site in self.sites * WARM_UP:
             site.forward()
         self.logged.server.take_counts()
@@ -60,8 +72,9 @@ class Measurement:
             deployment.check_forwards(site.db, site.receiver, site.sent)
         statements, transactions = zip(*self.counts)
         return {"Statements, median": statistics.median(statements), "Statements, maximum": max(statements),
-                "Transactions, median": statistics.median(transactions), "PostgreSQL's CPU in ms, mean": cpu_ms[self.timed],
-                "The same without the drain": cpu_ms[self.undrained]}
+                "Transactions, median": statistics.median(transactions), "Transactions, maximum": max(transactions),
+                "PostgreSQL's CPU in ms, mean": cpu_ms[self.timed],
+                "The same without the drain": cpu_ms[self.undrained], "The same behind PgBouncer": cpu_ms[self.pooled]}
 
 
 def main():
