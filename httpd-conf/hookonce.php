@@ -5,6 +5,9 @@
 // The webhook URL is https://example.com/hookonce.php/webhooks/stripe
 // The dashboard is   https://example.com/hookonce.php/dashboard/
 
+// With display_errors, PHP would respond to a fatal error with 200, and the provider would not retry.
+http_response_code(503);
+
 // --- Starting a program. hookonce.php and hookonce-front.php have the same code for this.
 
 function find_program(string $name): string
@@ -94,11 +97,10 @@ function needs_https(): bool
         && preg_match('/^\h*(RewriteCond|<If).*(HTTPS|SSL|PORT|SCHEME|Proto|Visitor)\}/mi', $rules);
 }
 
-// Responds with 503, so that the provider retries the delivery.
+// Leaves the status at 503, so that the provider retries the delivery.
 function fail(string $why): void
 {
     error_log("hookonce.php: $why");
-    http_response_code(503);
     exit('{"error":"php"}');
 }
 

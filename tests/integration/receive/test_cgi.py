@@ -3,6 +3,7 @@ every mistake of a configuration."""
 import http.client
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 import tempfile
@@ -499,3 +500,27 @@ class Php(hook.Case):
         connection.close()
         connection.request("POST", "/hookonce.php/a", body, {"Content-Type": "application/json", "Authorization": "Bearer hush"})
         self.assertIn(b"ignored", connection.getresponse().read())
+
+    def serve(self, script, *settings):
+        """Runs hookonce.php with a shell script as its program, and returns the port."""
+        site = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for folder in "bin", "public":
+            (site / folder).mkdir()
+        shutil.copy(os.path.join(hook.ROOT, "httpd-conf/hookonce.php"), site / "public")
+        (site / "bin/hookonce.fcgi").write_text("#!/bin/sh\n" + script)
+        (site / "bin/hookonce.fcgi").chmod(0o755)
+        port = hook.free_port()
+        php = subprocess.Popen(["php", *("-d" + setting for setting in settings), "-S", "127.0.0.1:%d" % port, "-t", site / "public"],
+                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.addCleanup(php.wait)
+        self.addCleanup(php.terminate)
+        hook.wait_for(lambda: not hook.port_is_free(port), what="PHP to listen")
+        return port
+
+    def test_a_fatal_error_is_no_success(self):
+        """While display_errors is on, PHP leaves the status as it is."""
+        for setting in "disable_functions=escapeshellarg", "memory_limit=2M":
+            with self.subTest(setting):
+                port = self.serve("exit 1", "display_errors=1", setting)
+                response = hook.http(port, b" " * (3 << 20), path="/hookonce.php/e", headers={"Content-Type": "application/json"})
+                self.assertEqual(response.status, 503, response.body)
