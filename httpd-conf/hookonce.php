@@ -137,8 +137,8 @@ foreach (explode("\r\n", $answer[0]) as $line) {
 echo $answer[1];
 
 // With drain configured, the program keeps running: finish the response first.
-while (ob_get_level() > 0)
-    ob_end_flush();
+for ($buffers = ob_get_level(); $buffers > 0; $buffers--)
+    @ob_end_flush(); // fails for the buffer of zlib.output_compression
 flush();
 foreach (['fastcgi_finish_request', 'litespeed_finish_request'] as $finish)
     if (function_exists($finish))

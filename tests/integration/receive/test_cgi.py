@@ -1,5 +1,6 @@
 """Plain CGI: environment and stdin, no web server. Every row of the answers table, and
 every mistake of a configuration."""
+import gzip
 import http.client
 import json
 import os
@@ -524,3 +525,10 @@ class Php(hook.Case):
                 port = self.serve("exit 1", "display_errors=1", setting)
                 response = hook.http(port, b" " * (3 << 20), path="/hookonce.php/e", headers={"Content-Type": "application/json"})
                 self.assertEqual(response.status, 503, response.body)
+
+    def test_a_long_response_that_php_compresses(self):
+        """An export has no Content-Length, so PHP compresses it, in an output buffer that a script cannot end."""
+        port = self.serve(r"printf 'Status: 200 OK\r\n\r\n%100000s' end", "zlib.output_compression=1", "display_errors=1",
+                          "error_reporting=E_ERROR", "max_execution_time=5")
+        response = hook.http(port, method="GET", path="/hookonce.php/e", headers={"Accept-Encoding": "gzip"})
+        self.assertEqual(gzip.decompress(response.body).strip(), b"end")
