@@ -721,9 +721,9 @@ final class CacheJournal
         'delete' => 1, 'add_multiple' => 1, 'set_multiple' => 1, 'delete_multiple' => 1,
     ];
 
-    /** @var array<string, array<string, bool>> by group and key, whether to delete it after a commit too */
+    /** @var array<int, array<string, array<string, bool>>> by site, group and key, whether a commit deletes it too */
     private array $changes = [];
-    /** @var list<string> */
+    /** @var array<int, list<string>> by site */
     private array $flushedGroups = [];
 
     private function __construct(private object $original)
@@ -751,12 +751,24 @@ final class CacheJournal
     {
         $GLOBALS['wp_object_cache'] = $this->original;
         // In reverse, so that the sign of an unfinished attempt is deleted last.
-        foreach (array_reverse($this->changes, true) as $group => $keys) {
-            foreach (array_keys($isCommitted ? array_filter($keys) : $keys) as $key) {
-                wp_cache_delete($key, (string) $group);
+        foreach (array_reverse(array_keys($this->changes + $this->flushedGroups)) as $site) {
+            self::switchTo($site);
+            foreach (array_reverse($this->changes[$site] ?? [], true) as $group => $keys) {
+                foreach (array_keys($isCommitted ? array_filter($keys) : $keys) as $key) {
+                    wp_cache_delete($key, (string) $group);
+                }
             }
+            array_map('wp_cache_flush_group', array_unique($this->flushedGroups[$site] ?? []));
         }
-        array_map('wp_cache_flush_group', array_unique($this->flushedGroups));
+        self::switchTo(get_current_blog_id());
+    }
+
+    /** Each site of a network has its own keys, and the work may have called switch_to_blog(). */
+    private static function switchTo(int $site): void
+    {
+        if (is_multisite() && function_exists('wp_cache_switch_to_blog')) {
+            wp_cache_switch_to_blog($site);
+        }
     }
 
     public function __call(string $method, array $arguments): mixed
@@ -764,7 +776,7 @@ final class CacheJournal
         // Unlike a direct call from this file, it converts the arguments' types as the drop-in expects.
         $result = call_user_func_array([$this->original, $method], $arguments);
         if ($method === 'flush_group') {
-            $this->flushedGroups[] = $arguments[0];
+            $this->flushedGroups[get_current_blog_id()][] = $arguments[0];
         } elseif (isset(self::GROUP[$method]) && ($method !== 'add' || $result)) {
             $this->note($method, $arguments[0], (string) ($arguments[self::GROUP[$method]] ?? ''));
         }
@@ -773,12 +785,13 @@ final class CacheJournal
 
     private function note(string $method, mixed $keys, string $group): void
     {
+        $site = get_current_blog_id();
         $isDeletion = str_starts_with($method, 'delete');
         foreach (is_array($keys) && !$isDeletion ? array_keys($keys) : (array) $keys as $key) {
-            $this->changes[$group][$key] = match (true) {
+            $this->changes[$site][$group][$key] = match (true) {
                 $isDeletion => true,
                 str_ends_with($group, 'transient') => false, // It is stored nowhere else.
-                str_starts_with($method, 'add') => $this->changes[$group][$key] ?? false,
+                str_starts_with($method, 'add') => $this->changes[$site][$group][$key] ?? false,
                 default => true, // It may be a version, such as last_changed, under which visitors cache old rows.
             };
         }

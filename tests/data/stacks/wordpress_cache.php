@@ -9,9 +9,13 @@ function wp_cache_init(): void
 
 class FileCache
 {
+    public int $site = 1;
+    public array $globalGroups = [];
+
     private function path(int|string $key, string $group): string
     {
-        return app_file('cache/' . md5(($group ?: 'default') . ":$key"));
+        $site = in_array($group, $this->globalGroups) ? 0 : $this->site;
+        return app_file('cache/' . md5(($group ?: 'default') . ":$site:$key"));
     }
 
     public function get(int|string $key, string $group, bool $force, ?bool &$found): mixed
@@ -64,6 +68,16 @@ function wp_cache_delete(int|string $key, string $group = ''): bool
 function wp_cache_flush(): bool
 {
     return $GLOBALS['wp_object_cache']->flush();
+}
+
+function wp_cache_switch_to_blog(int $site): void
+{
+    $GLOBALS['wp_object_cache']->site = $site;
+}
+
+function wp_cache_add_global_groups(array $groups): void
+{
+    $GLOBALS['wp_object_cache']->globalGroups = [...$GLOBALS['wp_object_cache']->globalGroups, ...$groups];
 }
 
 function wp_cache_close(): void

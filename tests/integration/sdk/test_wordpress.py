@@ -436,6 +436,23 @@ class ObjectCache(SharedSite, unittest.TestCase):
         self.assertEqual(self.visit(), ["open"])
 
 
+@hook.slow
+class Network(SharedSite, unittest.TestCase):
+    def test_a_rollback_removes_what_the_work_has_cached_for_another_site(self):
+        """update_option() does not write a value that the cache has already."""
+        self.shop.evaluate("""foreach ($wpdb->tables('ms_global') as $name => $table) $wpdb->$name = $table;
+            install_network(); populate_network(1, 'localhost', 'admin@shop.example', 'Shops');""")
+        config = self.shop.directory / "wp-config.php"
+        config.write_text(config.read_text().replace("<?php", "<?php define('MULTISITE', true); $_SERVER['HTTP_HOST'] = 'localhost';"))
+        self.shop.evaluate("add_blog_option(wp_insert_site(['domain' => 'localhost', 'path' => '/customer/']), 'plan', 'free');")
+        (self.shop.directory / "cache").mkdir()
+        shutil.copy(pathlib.Path(hook.TESTS, "data/stacks/wordpress_cache.php"), self.shop.directory / "wp-content/object-cache.php")
+        self.hooks("add_action('init', fn () => update_blog_option(2, 'plan', 'paid'));")
+        self.assertFails("404", 404)
+        self.assertOnce("")
+        self.assertEqual(self.store.sql("SELECT option_value FROM wp_2_options WHERE option_name = 'plan'")[0][0], "paid")
+
+
 class LoggingStatements(MariaDB):
     OPTIONS = *MariaDB.OPTIONS, "--log-bin=binlog", "--server-id=1", "--binlog-format=STATEMENT"
 
