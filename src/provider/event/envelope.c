@@ -5,6 +5,7 @@
 #include "provider/protocol.h"
 #include "provider/protocols/cloudevents.h"
 #include "provider/redelivery.h"
+#include "provider/test_mark.h"
 
 #include <limits.h>
 #include <string.h>
@@ -140,6 +141,15 @@ static enum field read_name(const struct reader *r, const struct scheme_place *p
     return field == FIELD_OK && !is_name(r->event, out) ? FIELD_BAD : field;
 }
 
+/* A self-test has its type in each of the joined places. Only the plain type is never forwarded. */
+static void unjoin_test_type(struct buf *type)
+{
+    if (strncmp(type->data, TEST_EVENT_TYPE ":", strlen(TEST_EVENT_TYPE ":")) != 0)
+        return;
+    type->len = strlen(TEST_EVENT_TYPE);
+    type->data[type->len] = '\0';
+}
+
 /* Reads the first usable type. Returns its place, NULL if there is none. */
 static const struct scheme_place *read_type(const struct reader *r, struct buf *type)
 {
@@ -147,8 +157,10 @@ static const struct scheme_place *read_type(const struct reader *r, struct buf *
 
     for (int i = 0; i < SCHEME_PLACES && places[i].where != NULL; i++) {
         if (read_name(r, &places[i], type) == FIELD_OK &&
-            (places[i].types == NULL || scheme_types_match(places[i].types, type->data)))
+            (places[i].types == NULL || scheme_types_match(places[i].types, type->data))) {
+            unjoin_test_type(type);
             return &places[i];
+        }
     }
     return NULL;
 }

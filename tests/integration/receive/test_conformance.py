@@ -1,11 +1,13 @@
 """tests/conformance on hookonce itself, in every way that it can take and work a delivery; and
 hookonce selftest, which tries an endpoint as its user can."""
 import json
+import pathlib
 import re
 import subprocess
 import sys
 
 import hook
+import presets
 import receiver
 import servers
 
@@ -105,3 +107,18 @@ class Conformance(hook.Case):
             run = subprocess.run([hook.OPERATOR, "selftest", "--config", web.path("/etc/hookonce.conf"), "--endpoint", name, url + name],
                                  env=hook.environment(), capture_output=True, text=True, timeout=hook.PATIENCE)
             self.assertEqual((run.returncode, run.stderr), (0, ""), name + run.stdout)
+
+    def test_selftest_of_a_joined_type_forwards_nothing(self):
+        """The type of these providers' events is made of two members."""
+        names, shop = ("gocardless", "huggingface", "xero"), receiver.Route()
+        self.addCleanup(shop.close)
+        web = servers.Instance("lighttpd", "lighttpd-binpath.conf")
+        self.addCleanup(web.stop)
+        conf = self.write_conf(*(presets.section(name, more="forward = %s\n" % shop.url) for name in names))
+        web.write("/etc/hookonce.conf", pathlib.Path(conf).read_text(), 0o640, "www-data")
+        web.start()
+        for name in names:
+            self.hookonce("selftest", "http://127.0.0.1:%d/webhooks/%s" % (web.port, name))
+        self.drain_queue()
+        self.assertEqual(len(shop.requests), 0)
+        self.assertEqual(self.db.sql("SELECT DISTINCT outcome, event_type FROM webhook_inbox"), [("ignored", "hookonce.selftest")])
