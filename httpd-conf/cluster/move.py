@@ -105,7 +105,6 @@ class Mover:
 
     def copy_online(self, copied: replica.Replica) -> None:
         step("copy the schema")
-        replica.refresh_bindings(copied.original)
         copied.transfer("--schema-only")
         step("start replication")
         copied.subscribe()
@@ -134,7 +133,7 @@ class Mover:
         step("detach the copy")
         replica.unsubscribe(copied.copy, self.id)
         replica.drop_slots(self.source, self.site)
-        replica.refresh_bindings(copied.copy)
+        copied.refresh_bindings()
         copied.refresh_views()
         catalog.copy_roles(self.source, self.target, self.site)
         catalog.copy_properties(self.source, self.target, self.site, self.id)

@@ -27,6 +27,21 @@ SELECT c.oid::regclass::text,
 OWN_SLOTS = "^hookonce_move_|^pg_[0-9]+_sync_"
 SEQUENCES = "SELECT format('%I.%I', schemaname, sequencename), last_value FROM pg_sequences"
 CHECKSUM = "sum(('x' || left(md5(ROW(%s)::text), 16))::bit(64)::bigint)"
+BINDING_TABLES = """
+SELECT c.oid::regclass::text FROM pg_class AS c JOIN pg_attribute ON attrelid = c.oid
+ WHERE relname = 'webhook_handlers' AND relkind = 'r' AND attname IN ('handler', 'known_as') AND atttypid = 'text'::regtype
+ GROUP BY c.oid HAVING count(*) = 2"""
+# What precedes a function's OID in webhook_handlers.known_as.
+KNOWN_HERE = "(SELECT format('%s/%s/', system_identifier, oid) FROM pg_control_system(), pg_database WHERE datname = current_database())"
+# Each binding, and the present signature of its function, in the spelling of webhook_handlers_check.
+BINDINGS = """
+SET LOCAL quote_all_identifiers = off;
+SELECT handler, known_as, coalesce(to_regprocedure(handler), (SELECT oid::regprocedure FROM pg_proc WHERE {here} || oid = known_as))::text
+  FROM ONLY {table}"""
+REBIND = """
+SET LOCAL session_replication_role = replica;
+UPDATE ONLY {table} SET handler = {signature}, known_as = {here} || to_regprocedure({signature})::oid
+ WHERE (handler, known_as) IS NOT DISTINCT FROM {binding}"""
 
 
 def client(program: str, session: Session, *arguments: str, stdin: IO[bytes] | None = None, stdout: IO[bytes] | None = None) -> None:
@@ -38,13 +53,6 @@ def client(program: str, session: Session, *arguments: str, stdin: IO[bytes] | N
                             stdin=stdin, stdout=stdout or subprocess.DEVNULL, stderr=subprocess.PIPE, env=environment)
     if result.returncode != 0:
         raise Failure("%s failed: %s" % (program, result.stderr.decode(errors="replace")))
-
-
-def refresh_bindings(session: Session) -> None:
-    """A binding finds a renamed handler by its OID, which is valid in one database only."""
-    for table in session.column("SELECT attrelid::regclass::text FROM pg_attribute JOIN pg_class AS c ON c.oid = attrelid"
-                                " WHERE relname = 'webhook_handlers' AND attname = 'known_as'"):
-        session.run("UPDATE %s SET handler = handler" % table)
 
 
 def fingerprint(session: Session, checksums: bool) -> dict[str, Any]:
@@ -129,6 +137,15 @@ class Replica:
         """Again, because a superuser may have used one since copy_remainder."""
         for sequence, value in self.original.run(SEQUENCES + " WHERE last_value IS NOT NULL"):
             self.copy.run("SELECT setval(%s, %s)", sequence, value)
+
+    def refresh_bindings(self) -> None:
+        """A binding finds a renamed handler by its OID, which is valid in one database only. The table's own trigger
+        could renew it, but the site's triggers and functions would then run as the superuser."""
+        for table in self.original.column(BINDING_TABLES):
+            for handler, known_as, signature in self.original.run(BINDINGS.format(table=table, here=KNOWN_HERE)):
+                if signature is not None:
+                    self.copy.run(REBIND.format(table=table, here=KNOWN_HERE, signature=self.copy.literal(signature),
+                                                binding=self.copy.literal((handler, known_as))))
 
     def refresh_views(self) -> None:
         views = "SELECT oid::regclass::text FROM pg_class WHERE relkind = 'm' AND (relispopulated OR %s) ORDER BY oid"

@@ -327,6 +327,23 @@ class Move(unittest.TestCase):
         self.assertEqual(self.owner("b", "SELECT handler, webhook_renamed(known_as) FROM webhook_handlers"), [("public.renamed(jsonb)", "renamed(jsonb)")])
         self.assertEqual(sql("b", "postgres", "SELECT role FROM hookonce_cluster.logins WHERE role = 'analyst'"), [("analyst",)])
 
+    def test_triggers_on_the_bindings_do_not_fire(self):
+        """They would run as the superuser. A row that one wrote on the source would be in the copy too."""
+        self.owner("a", "DROP TABLE orders")
+        subprocess.run([hook.OPERATOR, "migrate", "--database", url("a", self.site, self.site)], check=True, stdout=subprocess.DEVNULL)
+        self.owner("a", stack.APPLICATION)
+        self.owner("a", """
+            CREATE FUNCTION "100%"(jsonb, jsonb) RETURNS void LANGUAGE sql AS '';
+            INSERT INTO webhook_handlers VALUES ('stripe', 'invoice.paid', '"100%"(jsonb,jsonb)');
+            ALTER FUNCTION place_order RENAME TO renamed;
+            CREATE TABLE audit (who text);
+            CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.audit VALUES (current_user); RETURN NULL; END';
+            CREATE TRIGGER audit AFTER INSERT OR UPDATE ON webhook_handlers EXECUTE FUNCTION audit()""")
+        self.succeed("move", self.site, "--to", "b")
+        self.assertEqual(self.owner("b", "SELECT who FROM audit"), [])
+        moved = self.owner("b", "SELECT * FROM webhook_handlers")
+        self.assertCountEqual(moved, self.owner("b", "UPDATE webhook_handlers SET handler = handler RETURNING *"))
+
     def test_bad_input(self):
         self.fail_with("is on no cluster", "move", "x'; --", "--to", "b")
         self.fail_with("unknown cluster 'c'", "move", self.site, "--to", "c")
