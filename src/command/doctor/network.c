@@ -166,11 +166,11 @@ static void test_endpoint(struct doctor *d, const struct conf_endpoint *e, const
     if (!scheme_can_sign(&e->policy))
         doctor_report(d, DOCTOR_NOTE, "address",
                       "hookonce responds, but cannot sign a test event for endpoint %s", e->name);
-    else if (strncmp(probe_place(e->policy.scheme->type), "is:", 3) == 0)
+    else if (!probe_keeps_type(&e->policy))
         doctor_report(
             d, DOCTOR_NOTE, "address",
-            "hookonce responds, but is not tested: all events of %s have the same type, so its "
-            "handler would process the test event",
+            "hookonce responds, but is not tested: %s would not give the test event the type " PROBE_TYPE
+            ", so it would be processed like a real one",
             e->name);
     else
         post_test_event(d, e, url);

@@ -1,14 +1,15 @@
 #include "probe.h"
 
+#include "common/clock.h"
+#include "provider/event.h"
 #include "sample.h"
+#include "signer.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-const char *probe_place(const struct scheme_place *places)
-{
-    return places[0].where == NULL ? "" : places[0].where;
-}
+/* For a request that is only read back. No type depends on the URL. */
+#define ANY_URL "https://example.invalid/"
 
 const char *probe_write(const struct scheme *scheme, const char *id, const char *text, int pad,
                         struct json_object **event)
@@ -30,4 +31,48 @@ const char *probe_write(const struct scheme *scheme, const char *id, const char 
     free(note);
     *event = sample_wrap(scheme, *event);
     return json_object_to_json_string_ext(*event, JSON_C_TO_STRING_PLAIN);
+}
+
+/* Signs a body, and appends the type that the endpoint would read from that request. */
+static void read_back(struct scheme_signing signing, struct buf *type)
+{
+    struct signed_call call;
+
+    if (signer_request(ANY_URL, &signing, NULL, &call) == ST_OK) {
+        signing.body = call.body.data;
+        signing.len = call.body.len;
+        trial_key_event_type(&signing, call.url.data, call.headers.data, type);
+    }
+    signed_call_release(&call);
+}
+
+bool probe_keeps_type(const struct scheme_policy *endpoint)
+{
+    struct scheme_policy policy = *endpoint;
+    struct scheme scheme = *endpoint->scheme;
+    struct scheme_signing signing = {.policy = &policy,
+                                     .time = clock_wall(),
+                                     .id = "selftest",
+                                     .type = PROBE_TYPE,
+                                     .test = true};
+    struct json_object *event;
+    struct buf type;
+    bool keeps;
+
+    if (policy.url == NULL)
+        policy.url = ANY_URL;
+    if (strcmp(scheme.signature, "path") == 0) { /* a request that is read back has no path */
+        scheme.signature = "query:secret";
+        policy.scheme = &scheme;
+    }
+    buf_init(&type, EVENT_NAME_MAX);
+    signing.body = probe_write(policy.scheme, signing.id, PROBE_TEXT, 0, &event);
+    if (signing.body != NULL) {
+        signing.len = strlen(signing.body);
+        read_back(signing, &type);
+    }
+    keeps = type.len > 0 && strcmp(type.data, PROBE_TYPE) == 0;
+    buf_release(&type);
+    json_object_put(event);
+    return keeps;
 }

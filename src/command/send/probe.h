@@ -11,11 +11,12 @@
 
 struct json_object;
 
-/* Returns where the provider puts an id or a type, such as "body:id"; "" if nowhere. */
-const char *probe_place(const struct scheme_place *places);
 /* Builds the event as the provider would, with a text and pad bytes of padding. The result lives as
  * long as *event, which the caller releases with json_object_put. Returns NULL without memory. */
 const char *probe_write(const struct scheme *scheme, const char *id, const char *text, int pad,
                         struct json_object **event) MUST_CHECK;
+/* Returns whether an endpoint would read PROBE_TYPE from the event. If not, the event must not be
+ * sent: it would be handled and forwarded like a real one. */
+bool probe_keeps_type(const struct scheme_policy *endpoint) MUST_CHECK;
 
 #endif

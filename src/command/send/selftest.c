@@ -387,11 +387,11 @@ static enum status selftest(struct command *c)
     if (endpoint == NULL && c->value[SECRET] == NULL && find_endpoint(c, name))
         endpoint = name;
     status = signer_init(&signer, c->value[PROVIDER], c->value[SECRET], endpoint, c->config);
-    if (status == ST_OK && scheme_can_sign(&signer.policy) &&
-        strncmp(probe_place(signer.policy.scheme->type), "is:", 3) == 0)
-        status = cmd_fail(ST_USAGE,
-                          "cannot test this endpoint: all its events have the same type, so its "
-                          "handler would process the test events");
+    if (status == ST_OK && scheme_can_sign(&signer.policy) && !probe_keeps_type(&signer.policy))
+        status =
+            cmd_fail(ST_USAGE,
+                     "cannot test this endpoint: the test events would not get the type " PROBE_TYPE
+                     ", so they would be processed like real ones");
     if (status == ST_OK)
         status = test_url(c, &signer);
     signer_release(&signer);

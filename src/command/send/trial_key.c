@@ -79,26 +79,28 @@ static const char *find_variable(void *io, const char *name)
     return NULL;
 }
 
-/* Appends the id of the event, or of the first one in a list. */
-static void read_id(const struct verified *verified, struct buf *id)
+enum name { NAME_ID, NAME_TYPE };
+
+/* Appends the id or type of the event, or of the first one in a list. */
+static void read_name(const struct verified *verified, enum name name, struct buf *out)
 {
     struct event whole, first = {0};
     struct event_list list;
     enum status status = event_parse(verified, &whole);
 
     if (status == ST_OK && whole.id != NULL) {
-        buf_text(id, whole.id);
+        buf_text(out, name == NAME_ID ? whole.id : whole.type);
     } else if (status == ST_OK) {
         event_list_begin(verified, &whole, &list);
         if (list.next != NULL && event_list_next(&list, &first) == ST_OK)
-            buf_text(id, first.id);
+            buf_text(out, name == NAME_ID ? first.id : first.type);
     }
     event_release(&first);
     event_release(&whole);
 }
 
-void trial_key_event_id(const struct scheme_signing *signing, const char *url, const char *lines,
-                        struct buf *id)
+static void read_request(const struct scheme_signing *signing, const char *url, const char *lines,
+                         enum name name, struct buf *out)
 {
     struct buf variables, body;
     const struct http_request request = {.io = &variables, .param = find_variable};
@@ -112,11 +114,23 @@ void trial_key_event_id(const struct scheme_signing *signing, const char *url, c
     if (!buf_failed(&variables) && !buf_failed(&body) && body.len > 0 &&
         scheme_verify(signing->policy, &request, &body, signing->time, &facts, &verified) ==
             ST_OK) {
-        read_id(verified, id);
+        read_name(verified, name, out);
         verified_free(verified);
     }
     buf_release(&body);
     buf_release(&variables);
+}
+
+void trial_key_event_id(const struct scheme_signing *signing, const char *url, const char *lines,
+                        struct buf *id)
+{
+    read_request(signing, url, lines, NAME_ID, id);
+}
+
+void trial_key_event_type(const struct scheme_signing *signing, const char *url, const char *lines,
+                          struct buf *type)
+{
+    read_request(signing, url, lines, NAME_TYPE, type);
 }
 
 enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_signing *signing,

@@ -26,6 +26,9 @@ enum status trial_key_make(struct trial_key *trial, const char *event_id) MUST_C
  * nothing if it would reject the request. */
 void trial_key_event_id(const struct scheme_signing *signing, const char *url, const char *lines,
                         struct buf *id);
+/* The same for the event's type. */
+void trial_key_event_type(const struct scheme_signing *signing, const char *url, const char *lines,
+                          struct buf *type);
 
 /* Sets trial->key, and appends its headers to the header lines of such a request. */
 enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_signing *signing,

@@ -122,3 +122,29 @@ class Conformance(hook.Case):
         self.drain_queue()
         self.assertEqual(len(shop.requests), 0)
         self.assertEqual(self.db.sql("SELECT DISTINCT outcome, event_type FROM webhook_inbox"), [("ignored", "hookonce.selftest")])
+
+    def test_no_test_event_is_sent_that_would_get_another_type(self):
+        types = {"constant": "is:paid", "fallback": "for a use body:x\ntype = is:paid", "digest": "digest", "none": "for a use body:x",
+                 "joined": "digest + body:x", "overwritten": "body:text"}
+        web = servers.Instance("lighttpd", "lighttpd-binpath.conf")
+        self.addCleanup(web.stop)
+        conf = self.write_conf(*("[endpoint %s]\npath = /webhooks/%s\nprovider = hmac\nsecret = %s\nsignature = header:X-Signature\n"
+                                 "id = body:id\ntype = %s" % (name, name, hook.SECRET, place) for name, place in types.items()))
+        web.write("/etc/hookonce.conf", pathlib.Path(conf).read_text(), 0o640, "www-data")
+        web.start()
+        urls = ["http://127.0.0.1:%d/webhooks/%s" % (web.port, name) for name in types]
+        runs = [self.hookonce("selftest", url, code=None) for url in urls]
+        doctor = self.hookonce("doctor", urls[1], code=None)
+        self.assertEqual(self.db.sql("SELECT DISTINCT endpoint FROM webhook_inbox"), [])
+        self.assertIn("hookonce responds, but is not tested", doctor.stdout)
+        for run in runs:
+            self.assertEqual((run.returncode, "cannot test this endpoint" in run.stderr), (2, True), run)
+
+    def test_doctor_sends_its_event_to_a_path_with_a_secret(self):
+        web, secret = servers.Instance("lighttpd", "lighttpd-binpath.conf"), "0123456789abcdef" * 2
+        self.addCleanup(web.stop)
+        conf = self.write_conf("[endpoint a]", "path = /webhooks/a/{secret}", "provider = hmac", "secret = " + secret, "id = body:id", "type = body:x")
+        web.write("/etc/hookonce.conf", pathlib.Path(conf).read_text(), 0o640, "www-data")
+        web.start()
+        run = self.hookonce("doctor", "http://127.0.0.1:%d/webhooks/a/%s" % (web.port, secret), code=None)
+        self.assertEqual(self.db.sql("SELECT event_type FROM webhook_inbox"), [("hookonce.selftest",)], run)
