@@ -26,6 +26,8 @@ struct job {
     int wake_fd;                           /* of wake_open; -1: none */
     int processes;                         /* that share the two */
     const struct queue_observer *observer; /* may be NULL */
+    /* Whether any of the processes has reloaded, in shared memory; NULL: none is ever replaced. */
+    _Atomic bool *reloaded;
 
     struct db *db;
     struct sink_pool *pool;        /* NULL until messages are sent */

@@ -10,6 +10,7 @@
 #include "sites.h"
 
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -88,6 +89,22 @@ static enum status read_policy(const struct command *c, struct job *job)
     return ST_OK;
 }
 
+static enum status supervise_job(const struct supervisor *all, struct job *job)
+{
+    void *shared = mmap(NULL, sizeof(*job->reloaded), PROT_READ | PROT_WRITE,
+                        MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    enum status status;
+
+    if (shared == MAP_FAILED)
+        return cmd_fail(ST_NOMEM, "out of memory");
+    if (all->restart)
+        job->reloaded = shared;
+    status = supervise(all);
+    job->reloaded = NULL;
+    munmap(shared, sizeof(*job->reloaded));
+    return status;
+}
+
 static enum status run_jobs(struct job *job, int64_t jobs)
 {
     const struct supervisor all = {.jobs = (int)jobs,
@@ -104,7 +121,7 @@ static enum status run_jobs(struct job *job, int64_t jobs)
         job->wake_fd = wake_open();
     job->processes = (int)jobs;
     stop_install();
-    status = jobs == 1 ? run_job(job, 0) : supervise(&all);
+    status = jobs == 1 ? run_job(job, 0) : supervise_job(&all, job);
     if (lock != NULL)
         fclose(lock);
     if (job->wake_fd >= 0)

@@ -240,6 +240,8 @@ bool reload_apply(struct reload *r)
 
     if (conf == NULL && url == NULL)
         return false;
+    if (job->reloaded != NULL)
+        *job->reloaded = true;
     withdraw_obstacle(r);
     if (url != NULL) {
         job->url_source = url->conf;
@@ -298,13 +300,19 @@ void reload_free(struct reload *r)
     free(r);
 }
 
+/* Returns whether there may be a newer valid reading than the inherited one: a change that is not
+ * evaluated yet, or one that another process had adopted before the source became unusable. */
+static bool is_behind(const struct job *job, const struct reload_source *s)
+{
+    return s->next != NULL && (s->obstacle == NULL || (job->reloaded != NULL && *job->reloaded));
+}
+
 /* A process that replaces a crashed one inherits the configuration with which their parent started,
  * and must do no work with it if there is a newer one. */
 static void catch_up(struct reload *r)
 {
     while (!reload_has_change(r) && !stop_requested() &&
-           ((r->conf.next != NULL && r->conf.obstacle == NULL) ||
-            (r->url.next != NULL && r->url.obstacle == NULL)))
+           (is_behind(r->job, &r->conf) || is_behind(r->job, &r->url)))
         stop_wait(-1, clock_left(r->next_check));
     (void)reload_apply(r);
 }

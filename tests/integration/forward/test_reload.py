@@ -80,6 +80,35 @@ class Reload(Case):
         self.assertEqual(self.arrives_at("evt_2"), "/new")
 
     @hook.slow
+    def test_a_replaced_process_never_goes_back_to_an_older_file(self):
+        def crash_with_invalid_file():
+            before = self.logged("keeping")
+            self.write_conf("[snk crm]")
+            self.wait(lambda: self.logged("keeping") == before + 2)
+            for child in subprocess.check_output(["pgrep", "-P", str(parent.pid)]).split():
+                os.kill(int(child), signal.SIGKILL)
+            return lambda: self.logged("keeping") == before + 4
+
+        def delivered_to(aggregate):
+            return self.wait(lambda: self.db.sql("SELECT unnest(delivered_to) FROM outbox WHERE aggregate_id = '%s' AND published_at IS NOT NULL"
+                                                 " ORDER BY 1" % aggregate))
+
+        crm, erp = ("[sink %s]\ntype = exec\ncommand = true\n" % name for name in ("crm", "erp"))
+        self.write_conf(STRIPE + crm)
+        parent = self.daemon("dispatch", "--jobs", "2")
+        put(self.db, "started", "T")
+        delivered_to("started")
+        self.wait(crash_with_invalid_file())
+        put(self.db, "x", "T")
+        self.assertEqual(delivered_to("x"), [("crm",)], "the first file is still the last valid one")
+        self.edit(STRIPE + crm + erp, processes=2)
+        replaced = crash_with_invalid_file()
+        put(self.db, "y", "T")
+        self.wait(replaced)
+        self.edit(STRIPE + crm + erp, processes=2)
+        self.assertEqual(delivered_to("y"), [("crm",), ("erp",)])
+
+    @hook.slow
     def test_a_drain_follows_an_edit(self):
         gate = pathlib.Path(self.conf + ".gate")
         self.addCleanup(gate.unlink, missing_ok=True)
