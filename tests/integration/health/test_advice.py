@@ -74,6 +74,15 @@ class Reconcile(health_case.Case):
         self.pay()
         self.assertEqual([f["command"] for f in self.findings() if f["code"] == "endpoint_gap"], ["reconcile billing"])
 
+    def test_an_unknown_endpoint_may_forward(self):
+        self.deliver(self.payment(days_ago=7))
+        self.age("7 days", "webhook_inbox", "received_at", "processed_at", "last_delivery_at")
+        self.db.empty("webhook_answers")
+        self.responses(200, "processed", "40 days", "6 days")
+        self.payment(days_ago=5)
+        self.assertEqual(self.fetched_by(self.findings("--database", self.db.url)[0]["command"]), [])
+        self.assertIn("reviews_open", self.codes())
+
     def test_the_period_begins_with_the_first_request(self):
         self.payment(days_ago=2.5 / 24)
         self.responses(400, "signature_mismatch", "2 hours")
