@@ -279,6 +279,8 @@ static void add_button(struct page *p, const struct finding *f, enum remedy reme
     } else if (action == BUTTON_SKIP_IGNORED || action == BUTTON_SKIP_FILTERED) {
         button.endpoint = f->subject;
         button.state = "ignored";
+        if (f->skip_type != NULL)
+            button.count = f->skip_count;
         button.cause = action == BUTTON_SKIP_FILTERED ? CAUSE_FILTERED : NULL;
     } else if (action == BUTTON_RECONCILE || action == BUTTON_RETRY_IGNORED ||
                action == BUTTON_UNPAUSE) {

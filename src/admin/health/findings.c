@@ -288,6 +288,8 @@ struct remedy_scope finding_scope(const struct finding *finding, enum remedy rem
 
     if (narrow || remedy == REMEDY_SINK_REPLAY)
         scope.type = finding->event_type;
+    if (remedy == REMEDY_SKIP_IGNORED && finding->skip_type != NULL)
+        scope.type = finding->skip_type;
     if (commands[remedy].argument == SUBJECT)
         scope.since = finding->remedy_since;
     if (narrow)

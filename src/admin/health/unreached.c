@@ -14,7 +14,9 @@
 enum {
     UNREACHED_KIND = RULE_COLUMNS, /* what would take the events now: forward, binding or nothing */
     UNREACHED_RECOVER_SINCE,
-    UNREACHED_NOT_EXEMPT /* how many of the events hookonce_exemptions does not cover */
+    UNREACHED_NOT_EXEMPT, /* how many of the events hookonce_exemptions does not cover */
+    UNREACHED_FIRST_TYPE,
+    UNREACHED_FIRST_TYPE_COUNT
 };
 
 /* A new installation gets a few events and minutes to be completed, before its check fails. */
@@ -64,7 +66,7 @@ static void report_for_binding(struct health *h, struct finding *f, const char *
         f->severity = SEVERITY_OK;
     f->code = FINDING_HANDLER_UNMATCHED;
     f->alternative = REMEDY_SKIP_IGNORED;
-    f->advice = "retry the events, or skip them if neither a handler nor a forward needs them";
+    f->advice = "retry the events, or skip each type if neither a handler nor a forward needs it";
     if (!is_explained(h, f))
         findings_add(&h->findings, f, "they arrived before their type had a handler: %s", types);
 }
@@ -91,6 +93,8 @@ static void classify_unreached(struct health *h, struct finding *f, const struct
 
     f->severity = severity_of_unreached(h, f, rows, row);
     f->remedy_since = db_number(rows, row, UNREACHED_RECOVER_SINCE);
+    f->skip_type = db_value(rows, row, UNREACHED_FIRST_TYPE);
+    f->skip_count = db_number(rows, row, UNREACHED_FIRST_TYPE_COUNT);
     if (strcmp(kind, "forward") == 0)
         report_for_forward(h, f, types);
     else if (strcmp(kind, "binding") == 0)

@@ -51,7 +51,8 @@
 SELECT subject, floor(extract(epoch FROM min(received_at)))::bigint, extract(epoch FROM max(received_at))::bigint,
        count(*), array_to_string((array_agg(DISTINCT left(event_type, 60)))[:5], ', '),
        kind, floor(extract(epoch FROM min(recover_since)))::bigint,
-       count(*) FILTER (WHERE (received_at <= until) IS NOT TRUE)
+       count(*) FILTER (WHERE (received_at <= until) IS NOT TRUE),
+       min(event_type), cardinality(array_positions(array_agg(event_type), min(event_type)))
   FROM kinds LEFT JOIN exemptions USING (section)
  GROUP BY kind, subject
  ORDER BY kind, min(received_at), subject

@@ -113,6 +113,16 @@ class Unreached(health_case.Case):
         self.wait()
         self.assertEqual(self.summary(), [("handler_unmatched", "warning", 3), ("handler_unmatched", "warning", 4)])
 
+    def test_skipping_an_offer_spares_the_other_types(self):
+        for event_type in "checkout.session.completed", "customer.updated", "checkout.session.expired":
+            self.checkouts(1, event_type)
+        self.handler("NULL", "checkout.*")
+        for left in 2, 1:
+            skip, = (f["alternative"] for f in self.findings() if f["alternative"])
+            self.ok(*shlex.split(skip), "--yes")
+            self.assertEqual(sum(f["count"] for f in self.findings()), left)
+        self.assertIn("customer.updated", self.findings()[0]["error"])
+
     def test_a_binding_for_a_rare_type(self):
         self.checkouts()
         self.handler("NULL", "charge.dispute.created")
