@@ -109,12 +109,25 @@ static void add_heading(struct page *p, const struct health *health, const char 
     buf_text(&p->html, "</div>\n");
 }
 
+/* A finding about the whole site, such as a stopped worker, names no endpoint. */
+static void add_other_problems(struct page *p, const struct findings *list, const char *name)
+{
+    for (int i = 0; i < list->count && list->of[i].severity != SEVERITY_OK; i++) {
+        if (!finding_concerns(&list->of[i], name)) {
+            ui_notice(&p->html, TONE_WARN,
+                      "The Overview shows a problem that may affect this endpoint.");
+            return;
+        }
+    }
+}
+
 static enum status show_endpoint(struct page *p, const struct health *health, const char *name,
                                  const struct traffic *traffic)
 {
     enum status status = ST_OK;
 
     add_heading(p, health, name, traffic);
+    add_other_problems(p, &health->findings, name);
     findings_card(p, health, name);
     add_forwards(p, health, name);
     buf_text(&p->html, "<div class=\"stats\">");

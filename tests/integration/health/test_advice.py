@@ -44,6 +44,13 @@ class MissingPrograms(health_case.Case):
         self.age("1 hour", "webhook_inbox", "available_at")
         self.assertIn("but the site's status is critical", self.ok("causes", "--endpoint", "billing"))
 
+    def test_an_endpoint_s_page_mentions_the_site_s_problems(self):
+        self.configure("mode = async")
+        self.pay()
+        self.assertNotIn("may affect", " ".join(self.page("endpoint?name=billing", env=self.env).texts))
+        self.age("1 hour", "webhook_inbox", "available_at")
+        self.assertIn("may affect", " ".join(self.page("endpoint?name=billing", env=self.env).texts))
+
     def test_reconcile_needs_an_api_key(self):
         self.responses(503, "database_unavailable", "2 days", "2 days")
         self.assertNotIn("api_key", self.findings()[0]["advice"])
