@@ -9,6 +9,7 @@
 
 #define ALERT_CODE_MAX     48
 #define ALERT_SUBJECT_MAX  208
+#define ALERT_NAMES_MAX    ((CONF_ENDPOINTS_MAX + CONF_SINKS_MAX) * (CONF_NAME_MAX + 1))
 #define ALERT_HEADLINE_MAX (ALERT_CODE_MAX + ALERT_SUBJECT_MAX + 2)
 #define ALERT_ERROR_MAX    1024
 #define SNOOZE_ALL         "all" /* in place of a code */
@@ -26,11 +27,11 @@ enum alert_event {
 /* All findings with one code and subject. */
 struct alert {
     char code[ALERT_CODE_MAX], subject[ALERT_SUBJECT_MAX];
-    char names[ALERT_SUBJECT_MAX]; /* finding_name of those seen lately, separated by spaces */
-    int64_t of_forwards;           /* 1 if all of them were about forwards, else 0 */
-    char causes[1024];             /* digests of those seen so far, separated by spaces */
-    int64_t severity;              /* the highest so far: an enum severity */
-    int64_t event;                 /* the latest: an enum alert_event */
+    char names[ALERT_NAMES_MAX]; /* finding_name of those seen lately, separated by spaces */
+    int64_t of_forwards;         /* 1 if all of them were about forwards, else 0 */
+    char causes[1024];           /* digests of those seen so far, separated by spaces */
+    int64_t severity;            /* the highest so far: an enum severity */
+    int64_t event;               /* the latest: an enum alert_event */
     int64_t opened_at, absent_since, resolved_at;
     int64_t announced_at;          /* of the latest event */
     int64_t narrower_since;        /* since when one of the names has had no finding */

@@ -157,7 +157,7 @@ const char *alert_name(const struct alert *alert)
 
 bool alert_is_snoozed(const struct alert_state *state, const struct alert *alert)
 {
-    char names[ALERT_SUBJECT_MAX], *rest = names;
+    char names[ALERT_NAMES_MAX], *rest = names;
     bool all = true;
 
     memcpy(names, alert->names, sizeof(names));

@@ -137,6 +137,16 @@ class ForwardOnly(alert_case.Case):
             self.assertEqual(self.tick(), expected)
         self.assertRegex(self.message["alerts"][0]["summary"], "^shop")
 
+    @hook.long
+    def test_each_of_many_endpoints_is_announced(self):
+        names = [letter * 40 for letter in "abcdef"]
+        self.alerts(endpoint="".join("%sforward = %s\n" % (SHOP.replace("shop", name), self.url) for name in names))
+        for name in names[:-1]:
+            self.fail_on("/" + name)
+        self.assertIn("opened messages_retrying", self.tick())
+        self.fail_on("/" + names[-1])
+        self.assertEqual((self.tick(), self.tick()), (["new_cause messages_retrying"], []))
+
     def test_an_alert_of_the_previous_release_stays_open(self):
         self.fail_on()
         self.tick()
