@@ -17,6 +17,25 @@ static void add_age(struct buf *out, const char *verb, int64_t at, const char *r
     buf_format(out, "<small>%s %s ago%s</small>", verb, text_age(clock_wall() - at, age), remark);
 }
 
+/* A snooze of a shared alert's subject would also cover the endpoints that fail later. */
+static void add_snooze_forms(struct page *p, const struct alert_state *state, const struct alert *a)
+{
+    char names[ALERT_NAMES_MAX], opener[ALERT_HEADLINE_MAX], *rest = names;
+
+    if (strchr(a->names, ' ') == NULL) {
+        snooze_form(p, "Snooze", a->code, alert_name(a));
+        return;
+    }
+    memcpy(names, a->names, sizeof(names));
+    while (rest != NULL) {
+        const char *name = strsep(&rest, " ");
+
+        snprintf(opener, sizeof(opener), "Snooze %.200s", name);
+        if (snooze_find(state, a->code, name) == NULL)
+            snooze_form(p, opener, a->code, name);
+    }
+}
+
 static void add_alert(struct page *p, const struct alert_state *state, const struct alert *a)
 {
     char title[ALERT_HEADLINE_MAX];
@@ -35,7 +54,7 @@ static void add_alert(struct page *p, const struct alert_state *state, const str
     if (alert_is_snoozed(state, a))
         ui_badge(&p->html, TONE_PLAIN, "Snoozed");
     else
-        snooze_form(p, "Snooze", a->code, alert_name(a));
+        add_snooze_forms(p, state, a);
     ui_row_end(&p->html);
 }
 

@@ -2,6 +2,7 @@
 
 #include "admin/alerts.h"
 #include "common/clock.h"
+#include "html.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -18,14 +19,15 @@ void snooze_form(struct page *p, const char *opener, const char *code, const cha
     page_form(p, "");
     page_hidden(p, "code", code);
     page_hidden(p, "subject", subject);
-    buf_format(&p->html,
-               "<details><summary>%s…</summary><div class=\"panel\">"
-               "<small>A reminder follows if the problem outlasts the snooze.</small>"
-               "<label>Duration<select name=\"for\"><option value=\"1h\">1 hour</option>"
-               "<option value=\"4h\">4 hours</option><option value=\"1d\" selected>1 day</option>"
-               "<option value=\"7d\">1 week</option></select></label>"
-               "<label>Reason (optional)<input name=\"note\" maxlength=\"250\"></label>",
-               opener);
+    buf_text(&p->html, "<details><summary>");
+    html_text(&p->html, opener);
+    buf_text(&p->html,
+             "…</summary><div class=\"panel\">"
+             "<small>A reminder follows if the problem outlasts the snooze.</small>"
+             "<label>Duration<select name=\"for\"><option value=\"1h\">1 hour</option>"
+             "<option value=\"4h\">4 hours</option><option value=\"1d\" selected>1 day</option>"
+             "<option value=\"7d\">1 week</option></select></label>"
+             "<label>Reason (optional)<input name=\"note\" maxlength=\"250\"></label>");
     page_button(p, "snooze", "Snooze alerts", false);
     buf_text(&p->html, "</div></details></form>");
 }

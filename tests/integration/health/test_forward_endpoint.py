@@ -122,6 +122,22 @@ class ForwardOnly(alert_case.Case):
         self.assertEqual([(a["subject"], a["summary"]) for a in self.message["alerts"]], [("outbox", "billing, shop: forwards retrying")])
 
     @hook.long
+    def test_the_page_snoozes_only_the_endpoints_that_it_shows(self):
+        self.alerts(endpoint="forward = {0}\n{1}forward = {0}\n{2}forward = {0}\n".format(self.url, SHOP, SHOP.replace("shop", "blog")))
+        self.fail_on()
+        self.age_messages("1 hour")
+        self.fail_on("/shop")
+        self.tick()
+        for _, form in Forms(self.ask("alerts", env=self.env).body.decode()).buttons:
+            if form.get("code") == ["messages_retrying"]:
+                self.do(**{**form, "for": "7d"})
+        self.elapse(86400)
+        self.assertEqual(self.tick(), [])
+        self.fail_on("/blog")
+        self.assertEqual(self.tick(), ["reminder messages_retrying"])
+        self.assertRegex(self.message["alerts"][0]["summary"], "^blog")
+
+    @hook.long
     def test_a_lasting_failure_does_not_hide_another_endpoints_second_outage(self):
         self.fail_on()
         self.age_messages("1 hour")  # critical from the start
