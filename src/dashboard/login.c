@@ -64,12 +64,21 @@ static const char *arguments_of(const char *line, const char *directive)
     return line + strspn(line, " \t\"");
 }
 
+static int path_length(const char *path)
+{
+    size_t len = strcspn(path, "\"\r\n");
+
+    while (len > 0 && (path[len - 1] == ' ' || path[len - 1] == '\t'))
+        len--;
+    return (int)len;
+}
+
 static void read_directive(const char *line, struct htaccess *found)
 {
     const char *users = arguments_of(line, "AuthUserFile"), *type = arguments_of(line, "AuthType");
 
     if (users != NULL)
-        snprintf(found->users, sizeof(found->users), "%.*s", (int)strcspn(users, "\"\r\n"), users);
+        snprintf(found->users, sizeof(found->users), "%.*s", path_length(users), users);
     if (type != NULL && arguments_of(type, "Basic") == NULL)
         found->users[0] = '\0';
 }

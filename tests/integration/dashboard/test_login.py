@@ -44,6 +44,8 @@ class Passwords(dashboard_case.Program):
         ours = 'AuthUserFile "%s"\n' % self.users
         (self.dir / ".htaccess").write_text("Require all denied\n")
         self.assertEqual(self.log_in("admin:other").status, 403)
+        (self.dir / ".htaccess").write_text("AuthUserFile %s \t\r\n" % self.users)
+        self.assertEqual([self.log_in(login).status for login in ("admin:other", "admin:pw")], [401, 404])
         (self.dir / ".htaccess").write_text(ours)
         self.assertEqual([self.ask("nothing", env={**self.env, "AUTH_TYPE": kind}).status for kind in ("Digest", "Basic")], [401, 404])
         self.assertEqual(self.log_in("admin:other").status, 401)
