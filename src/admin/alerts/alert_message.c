@@ -105,12 +105,21 @@ static const char *message_title(const struct alert_message *m, char out[MESSAGE
     return out;
 }
 
+/* An error in [alerts] may be a mistyped details = off, so then only that error is quoted. */
+static bool may_quote(const struct conf_alerts *conf, const struct finding *f)
+{
+    const bool is_own_error =
+        f->code == FINDING_CONFIG_SECTION && strcmp(f->subject, "alerts") == 0;
+
+    return conf->details && (conf->wrong == NULL || is_own_error);
+}
+
 static const char *message_summary(const struct alert_message *m, const struct alert *a,
                                    char out[FINDING_LINE_MAX])
 {
     char line[FINDING_LINE_MAX];
 
-    if (a->finding == NULL || !m->conf->details)
+    if (a->finding == NULL || !may_quote(m->conf, a->finding))
         return alert_title(a, out);
     text_clean(out, FINDING_LINE_MAX, finding_summary(a->finding, line), SUMMARY_COLUMNS, 0);
     return out;

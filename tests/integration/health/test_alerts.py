@@ -183,6 +183,17 @@ class Lifecycle(alert_case.Case):
         self.assertEqual(self.tick(), OPENED)
         self.assertNotIn("boom", self.out.read_text())
 
+    @hook.long
+    def test_a_mistyped_details_is_off(self):
+        self.dead()
+        for line in "details = of", "detail = off", "details off":
+            self.alerts(line)
+            self.elapse(86400)
+            self.assertEqual(len(self.tick(code=3)), 2)
+            self.assertEqual(self.message["alerts"][1]["summary"], "billing: events dead")
+            self.assertIn(self.conf, self.message["alerts"][0]["summary"])
+            self.assertNotIn("boom", self.out.read_text())
+
     @hook.slow
     def test_hundreds_of_findings_are_one_message(self):
         self.alerts(self.webhook)
