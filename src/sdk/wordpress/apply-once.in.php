@@ -726,7 +726,7 @@ final class CacheJournal
     /** @var array<int, list<string>> by site */
     private array $flushedGroups = [];
 
-    private function __construct(private object $original)
+    private function __construct(private object $original, private string $attemptKey, private int $attemptSite)
     {
     }
 
@@ -739,12 +739,20 @@ final class CacheJournal
         if (wp_cache_get($key, 'hookonce')) { // An earlier attempt was killed, and its journal is lost.
             wp_cache_flush();
         }
-        $journal = $GLOBALS['wp_object_cache'] = new self($GLOBALS['wp_object_cache']);
-        wp_cache_set($key, 1, 'hookonce', WEEK_IN_SECONDS);
+        $journal = $GLOBALS['wp_object_cache'] = new self($GLOBALS['wp_object_cache'], $key, get_current_blog_id());
+        $journal->noteAttempt();
         if (!$journal->changes) {
             $GLOBALS['wp_object_cache'] = $journal->original;
         }
         return $journal->changes ? $journal : null;
+    }
+
+    /** Stores the sign of an unfinished attempt, on the site where a retry looks for it. */
+    private function noteAttempt(): void
+    {
+        self::switchTo($this->attemptSite);
+        wp_cache_set($this->attemptKey, 1, 'hookonce', WEEK_IN_SECONDS);
+        self::switchTo(get_current_blog_id());
     }
 
     public function invalidate(bool $isCommitted): void
@@ -775,7 +783,9 @@ final class CacheJournal
     {
         // Unlike a direct call from this file, it converts the arguments' types as the drop-in expects.
         $result = call_user_func_array([$this->original, $method], $arguments);
-        if ($method === 'flush_group') {
+        if ($method === 'flush') {
+            $this->noteAttempt();
+        } elseif ($method === 'flush_group') {
             $this->flushedGroups[get_current_blog_id()][] = $arguments[0];
         } elseif (isset(self::GROUP[$method]) && ($method !== 'add' || $result)) {
             $this->note($method, $arguments[0], (string) ($arguments[self::GROUP[$method]] ?? ''));

@@ -428,6 +428,10 @@ class ObjectCache(SharedSite, unittest.TestCase):
         self.shop.start()
         self.assertOnce("")
 
+    def test_a_flush_in_the_work_does_not_hide_the_kill(self):
+        self.hooks(self.HOOKS.replace("update_post_meta", "wp_cache_flush(); update_post_meta"))
+        self.test_the_retry_after_a_kill_does_not_trust_the_cache()
+
     def test_without_a_secret_a_rollback_flushes_the_cache(self):
         self.secret = ""
         self.hooks("")
