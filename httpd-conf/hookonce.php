@@ -7,6 +7,7 @@
 
 // With display_errors, PHP would respond to a fatal error with 200, and the provider would not retry.
 http_response_code(503);
+ob_start(); // a displayed warning would send that status too early
 
 // --- Starting a program. hookonce.php and hookonce-front.php have the same code for this.
 
@@ -134,6 +135,7 @@ foreach (explode("\r\n", $answer[0]) as $line) {
     else
         header($line);
 }
+ob_end_clean();
 echo $answer[1];
 
 // With drain configured, the program keeps running: finish the response first.

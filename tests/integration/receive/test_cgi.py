@@ -526,6 +526,14 @@ class Php(hook.Case):
                 response = hook.http(port, b" " * (3 << 20), path="/hookonce.php/e", headers={"Content-Type": "application/json"})
                 self.assertEqual(response.status, 503, response.body)
 
+    def test_a_warning_leaves_the_programs_response(self):
+        prepended = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "warn.php")
+        prepended.write_text("<?php function escapeshellarg($word) { trigger_error('a host warns'); return \"'$word'\"; }")
+        port = self.serve(r"printf 'Status: 200 OK\r\n\r\nOK'", "display_errors=1", "output_buffering=0",
+                          "disable_functions=escapeshellarg", "auto_prepend_file=%s" % prepended)
+        response = hook.http(port, b"{}", path="/hookonce.php/e")
+        self.assertEqual((response.status, response.body), (200, b"OK"))
+
     def test_a_long_response_that_php_compresses(self):
         """An export has no Content-Length, so PHP compresses it, in an output buffer that a script cannot end."""
         port = self.serve(r"printf 'Status: 200 OK\r\n\r\n%100000s' end", "zlib.output_compression=1", "display_errors=1",
