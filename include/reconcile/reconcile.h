@@ -71,6 +71,7 @@ struct reconcile {
     struct buf credential;      /* sent in place of api_key; empty: none */
     bool may_record;            /* the role may write webhook_reconciled */
     bool was_covered;           /* an earlier run was complete */
+    bool listed_live;           /* Stripe's list has had an event of live mode */
     bool unlisted;              /* the provider's list omits events of the endpoint */
     int64_t unhandled;          /* missing events without a handler */
     int64_t ambiguous;          /* events left out that no operator has dismissed */

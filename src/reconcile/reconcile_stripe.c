@@ -280,6 +280,7 @@ static int count_page(struct reconcile *r, const struct page *page, enum status 
         const struct provider_event *event = &page->events[i];
 
         reconcile_count(r, event);
+        r->listed_live |= event->livemode == 1;
         if (event->state != EVENT_MISSING)
             continue;
         missing++;
@@ -359,6 +360,27 @@ static bool may_be_bypassed(const struct reconcile *r)
            (r->endpoint->rule != RULE_NONE || subscriptions_have_route(r->webhooks));
 }
 
+/* A key of test mode lists no live event, so a run with it would seem complete, and could give test
+ * events to live handlers. The key's name counts only if the list has no live event, because api
+ * may be a proxy or a mock with keys of its own. As in list_account.c, a user who names the period
+ * and the type decides. */
+static enum status check_key_mode(struct reconcile *r)
+{
+    bool live = r->endpoint->livemode == 1;
+    enum status status = ST_OK;
+
+    if (r->listed_live || strstr(r->endpoint->api_key, "_test_") == NULL ||
+        (r->since_given && r->type != NULL))
+        return ST_OK;
+    if (r->endpoint->livemode < 0)
+        status = reconcile_had_live(r, &live);
+    if (!live)
+        return status;
+    return reconcile_fail(r, ST_CONF,
+                          "api_key is for test mode, but the endpoint receives live events: use a "
+                          "live key or, if the endpoint is only for tests, set livemode = false");
+}
+
 static enum status recover_list(struct reconcile *r, const char *first)
 {
     struct page *page = calloc(1, sizeof(*page));
@@ -370,6 +392,8 @@ static enum status recover_list(struct reconcile *r, const char *first)
         status = find_missing(r, first, page, NULL);
     if (status == ST_OK)
         status = find_missing(r, first, page, &marks);
+    if (status == ST_OK)
+        status = check_key_mode(r);
     if (status == ST_OK && !r->dry_run)
         status = deliver_missing(r, first, page, &marks);
     if (page != NULL) {
@@ -535,31 +559,10 @@ static enum status fetch_objects(struct reconcile *r)
     return status;
 }
 
-/* A key of test mode lists no live event, so a run with it would seem complete, and could give test
- * events to live handlers. As in list_account.c, a user who names the period and the type decides.
- */
-static enum status check_key_mode(struct reconcile *r)
-{
-    bool live = r->endpoint->livemode == 1;
-    enum status status = ST_OK;
-
-    if (strstr(r->endpoint->api_key, "_test_") == NULL || (r->since_given && r->type != NULL))
-        return ST_OK;
-    if (r->endpoint->livemode < 0)
-        status = reconcile_had_live(r, &live);
-    if (!live)
-        return status;
-    return reconcile_fail(r, ST_CONF,
-                          "api_key is for test mode, but the endpoint receives live events: use a "
-                          "live key or, if the endpoint is only for tests, set livemode = false");
-}
-
 enum status reconcile_stripe(struct reconcile *r)
 {
-    enum status status = check_key_mode(r);
+    enum status status = read_subscriptions(r);
 
-    if (status == ST_OK)
-        status = read_subscriptions(r);
     if (status == ST_OK)
         status = reconcile_each_account(r, recover_lists);
     if (status == ST_OK && !r->dry_run && !stop_requested())

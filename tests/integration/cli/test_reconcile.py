@@ -551,6 +551,9 @@ class Incomplete(Case):
         self.assertEqual((self.effects(), self.db.counts("webhook_reconciled", "webhook_reviews")), ([], [0, 1]))
         self.configure_api(api, key="rk_test_1", billing="livemode = false")
         self.run_()
+        listed = json.dumps({"data": [event(2, "a.b", self.now - 30, livemode=True)]}).encode()
+        self.configure_api(api, key="rk_test_1")
+        self.assertIn("evt_2 a.b missing", self.run_("--dry-run")[0])
 
     def connect(self, account):
         """The second account's list does not name the account in its events."""
