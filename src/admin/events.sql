@@ -7,9 +7,9 @@
 --   Strategy             Used if                                               Candidates
 --   events_by_time       the newest receipts fill the page, or no other fits   the period's receipts
 --   events_by_queue      the filters ask for a cause, or unfinished events     all unfinished work
---   events_by_attempts   the same, and only a few attempted deliveries match   those, and unprocessed receipts
+--   events_by_attempts   they ask for failing events, and there are few        attempted forwards, unprocessed receipts
 --   events_by_failures   they ask for events that have failed at some time     the receipts with a recorded failure
---   events_by_view       they ask for a finished state                         none: the view has every state
+--   events_by_view       they ask for a finished state                         the rows of the view hookonce_receipts
 --
 -- What runs is one strategy, then SELECT with the caller's columns, then events_from or events_from_cursor. Lines such as
 -- "-- begin:" and "-- include:" are for the build, which copies the marked steps into the other strategies.
@@ -27,7 +27,7 @@
 
 -- name: events_by_time
 -- with: events_paged
--- 1. Name the candidates. The strategies differ only in this step.
+-- 1. Name the candidates. This strategy takes every receipt, and relies on the narrowed period.
 WITH candidates AS (
     SELECT :receipt_columns FROM webhook_inbox
 )
@@ -78,7 +78,7 @@ WITH candidates AS (
  AND :failure_filter)
 
 
--- The other strategies.
+-- The other strategies. events_by_queue has the longest step 1, and the next two join it part of the way.
 
 -- name: events_by_queue
 -- with: events_paged
@@ -93,8 +93,9 @@ WITH forwards AS (
     UNION ALL
     SELECT * FROM forwards
 
--- 1c. Keep the work that can make its event match. With a cause, the event's state may come from its other work, so only
--- work that is pending without an error is left out. Group by error, because deriving a cause from an error is slow.
+-- 1c. Keep the work that can make its event match. Without a cause, that is the work in a wanted state. With one, it is
+-- all work that may have failed, because one forward can have the cause while another gives the event its state.
+-- Group by error, because deriving a cause from an error is slow.
 ), errors AS MATERIALIZED (
     SELECT endpoint, last_error, array_agg(provider) AS providers, array_agg(event_id) AS ids
       FROM unfinished
@@ -149,13 +150,14 @@ WITH matching AS (
 )
 
 
--- The probes with which events.c chooses the strategy and its period.
+-- The probes with which events.c chooses the strategy and its period. It also uses attempted_few in message_state.sql, and
+-- event_failures_reach in event_failures.sql.
 
 -- name: events_near
 -- with: filters
 -- Looks for $wanted matching events among the newest $reach receipts. Returns the time of the oldest in microseconds,
--- or 0 if there are fewer. (SELECT $reach) hides the limit from PostgreSQL, which would sort the whole period if it
--- expected that to have fewer receipts.
+-- or 0 if there are fewer, or if that time is outside the years that events.c can write. (SELECT $reach) hides the limit
+-- from PostgreSQL, which would sort the whole period if it expected that to have fewer receipts.
 WITH newest AS (
     SELECT :receipt_columns FROM webhook_inbox WHERE :period_filter ORDER BY received_at DESC LIMIT (SELECT $reach)
 ), in_scope AS (

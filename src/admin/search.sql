@@ -35,12 +35,13 @@
 -- $anywhere, $delimited  the word's patterns (admin/word_pattern.h) if it is an e-mail address, else null
 -- $failures              the matching requests that failed and have no receipt, as JSON rows of webhook_inbox
 -- $since, $until         the period in which to read receipts that the index lacks; '' for no limit
--- $most_ids              the most ids to look up; the dashboard prefers a quick result to a complete one
+-- $most_ids              the most ids to look up; the dashboard's is so low that it never reaches the slow by_scan
 -- set: search $word $limit $offset $anywhere $delimited $failures $since $until $most_ids
 
 -- name: search_steps
 -- with: search
 -- 1. Find the receipts that contain the word. :search_hits in search_words.sql takes these arguments, and defines "hits".
+-- It counts periods, each of which has at least one match, so $limit + $offset of them fill the page.
 WITH RECURSIVE search AS NOT MATERIALIZED (
     SELECT $word::text AS word, $anywhere::text AS anywhere, $delimited::text AS delimited, $limit + $offset AS most,
            tstzrange(nullif($since, '')::timestamptz, nullif($until, '')::timestamptz) AS times, true AS whole_index
@@ -68,7 +69,7 @@ WITH RECURSIVE search AS NOT MATERIALIZED (
 ), prefixed_ids AS NOT MATERIALIZED (
     SELECT provider, endpoint, unnest(ids) AS event_id FROM id_batches
 
--- 3. If the prefix is common, the newest receipts usually fill the page.
+-- 3. If the prefix is common, the newest receipts usually fill the page. EXISTS with OFFSET means "more than that many".
 ), among_newest AS MATERIALIZED (
     SELECT provider, endpoint, event_id
       FROM (SELECT provider, endpoint, event_id, received_at FROM webhook_inbox

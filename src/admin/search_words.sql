@@ -20,7 +20,8 @@ lower(regexp_replace(string, '\\(u[0-9a-f]{4}|[0-7]{3}|.)|%[0-9a-fA-F]{2}', ' ',
 
 -- name: search_terms
 -- A FROM item: the terms of the column "string". A term is a run of those characters, or one character of another
--- writing system.
+-- writing system. The pattern keeps each term with a space after it, and turns everything else into a space. So
+-- "Order #10-b, paid" gives order, 10-b and paid, and some empty terms.
 unnest(string_to_array(regexp_replace(:search_plain, '([' || :search_letters || ']+|[^\u0001-\u00bf])|[^'
                                       || :search_letters || '\u00c0-\U0010ffff]+', '\1 ', 'g'), ' ')) AS term
 
@@ -33,8 +34,8 @@ unnest(string_to_array(regexp_replace(:search_plain, '([' || :search_letters || 
 ARRAY(SELECT DISTINCT :search_term_hash FROM (SELECT to_json(word)::text) AS s (string), :search_terms WHERE term <> '')
 
 -- name: search_row_lacks_terms
--- The index row was written by release 1.1.0 or earlier, which indexed only a few members of a payload. Later rows
--- begin with 0.
+-- The index row was written by release 1.1.0 or earlier, which indexed only a few members of a payload. Such a row rules
+-- out only e-mail addresses. Later releases begin the array "words" with 0.
 (words[1] IS DISTINCT FROM 0)
 
 -- name: search_hits
@@ -44,13 +45,14 @@ ARRAY(SELECT DISTINCT :search_term_hash FROM (SELECT to_json(word)::text) AS s (
 --   anywhere, delimited  the word's patterns if it is an e-mail address, else null
 --   most                 the number of periods to return; null for all
 --   times                the range of received_at to cover
---   whole_index          true if that range limits only the receipts that the index lacks
+--   whole_index          true to search the whole index, and apply that range only to the receipts that it lacks
 
--- 1. Leave out the index rows of releases that did not index e-mail addresses. search_index.sql replaces them.
+-- 1. Leave out the index rows of the earliest releases, which lack even e-mail addresses. search_index.sql replaces them.
 index_rows AS NOT MATERIALIZED (
     SELECT since, until, words FROM hookonce_index WHERE has_addresses
 
--- 2. Spell the word as a payload's JSON text has it, without its escapes, and as hashes. An address is a single term.
+-- 2. Spell the word in three ways. "exact" is as a payload's JSON text has it, "plain" has spaces for the escapes, and
+-- "hashes" are its terms in the index, where an address is a single term.
 ), spelling AS MATERIALIZED (
     SELECT lower(string) AS exact,
            :search_plain AS plain,
@@ -61,7 +63,7 @@ index_rows AS NOT MATERIALIZED (
 
 -- 3. Build the pattern for "is not part of a longer identifier". Step 5 first replaces each occurrence of the word with
 -- \u0001, so the word itself never enters a pattern. A number must not be part of a decimal either. Any other word
--- needs a boundary only at an end where it has a letter.
+-- needs a boundary only at an end where it has a letter. \u0001 counts as a letter, so that ab does not match abab.
 ), boundaries (pattern) AS MATERIALIZED (
     SELECT CASE WHEN plain ~ '^[0-9]+$'
                 THEN concat('(^|[^.' || letters || ']|[^0-9]\.)',
@@ -84,7 +86,7 @@ index_rows AS NOT MATERIALIZED (
      WHERE (whole_index OR until BETWEEN (SELECT coalesce(lower(times), '-infinity') FROM search)
                                      AND (SELECT coalesce(min(until), 'infinity') FROM index_rows
                                            WHERE until >= (SELECT upper(times) FROM search)))
-       AND (words @> (SELECT hashes FROM spelling) OR anywhere IS NULL AND :search_row_lacks_terms)
+       AND (words @> (SELECT hashes FROM spelling) OR (anywhere IS NULL AND :search_row_lacks_terms))
      ORDER BY since DESC, until DESC
 
 -- 5. Apply the rule to the receipts of each period. The limit counts only periods with a match, because the index may
