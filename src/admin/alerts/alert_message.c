@@ -66,17 +66,35 @@ static const struct {
     {FINDING_SINK_GONE, "forward stopped"},
 };
 
+/* Returns the end of a list of names that fits into size bytes with its commas. The end is kept,
+ * because the name that a message announces was added last. */
+static const char *last_names(const char *names, size_t size)
+{
+    const char *start = names;
+    size_t needed = 1;
+
+    for (size_t i = strlen(names); i > 0; i--) {
+        if (names[i - 1] == ' ')
+            start = names + i;
+        needed += names[i - 1] == ' ' ? strlen(", ") : 1;
+        if (needed > size)
+            return start;
+    }
+    return names;
+}
+
 const char *alert_title(const struct alert *alert, char out[ALERT_HEADLINE_MAX])
 {
     const char *words = alert->code;
     char names[ALERT_SUBJECT_MAX] = "";
-    size_t len = 0;
+    const char *shown = last_names(alert->names, sizeof(names) - sizeof("..., "));
+    size_t len = shown == alert->names ? 0 : (size_t)snprintf(names, sizeof(names), "..., ");
 
     for (size_t i = 0; alert->of_forwards && i < ARRAY_LEN(forward_titles); i++) {
         if (strcmp(finding_kinds[forward_titles[i].code].code, alert->code) == 0)
             words = forward_titles[i].words;
     }
-    for (const char *c = alert->names; *c != '\0' && len + 2 < sizeof(names); c++) {
+    for (const char *c = shown; *c != '\0' && len + 2 < sizeof(names); c++) {
         if (*c == ' ')
             names[len++] = ',';
         names[len++] = *c;

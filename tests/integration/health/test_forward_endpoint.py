@@ -156,12 +156,14 @@ class ForwardOnly(alert_case.Case):
     @hook.long
     def test_each_of_many_endpoints_is_announced(self):
         names = [letter * 40 for letter in "abcdef"]
-        self.alerts(endpoint="".join("%sforward = %s\n" % (SHOP.replace("shop", name), self.url) for name in names))
+        self.alerts("details = off", endpoint="".join("%sforward = %s\n" % (SHOP.replace("shop", name), self.url) for name in names))
         for name in names[:-1]:
             self.fail_on("/" + name)
         self.assertIn("opened messages_retrying", self.tick())
         self.fail_on("/" + names[-1])
-        self.assertEqual((self.tick(), self.tick()), (["new_cause messages_retrying"], []))
+        self.assertEqual(self.tick(), ["new_cause messages_retrying"])
+        self.assertIn("..., %s: forwards retrying" % ", ".join(names[2:]), self.out.read_text())
+        self.assertEqual(self.tick(), [])
 
     def test_an_alert_of_the_previous_release_stays_open(self):
         self.fail_on()
