@@ -307,6 +307,11 @@ static bool is_signed_form(const struct scheme *scheme, const struct form *form)
     return false;
 }
 
+static enum status why_unsigned(const struct scheme *scheme, const struct place_body *places)
+{
+    return is_signed_form(scheme, places->form) ? ST_SIG_IN_FORM : ST_SIG_MISSING;
+}
+
 /* Checks the text at the signature's place. Returns ST_SIG_MISSING when there is none. */
 static enum status check_place(const struct scheme_policy *policy, const struct scheme *scheme,
                                const struct http_request *request, const struct buf *body,
@@ -321,7 +326,7 @@ static enum status check_place(const struct scheme_policy *policy, const struct 
     buf_init(&found, SIGNATURE_LEN_MAX);
     content_init(&content, body->data, body->len);
     if (place_read(where, request, places, NUMBERS_NONE, &found) != FIELD_OK)
-        status = is_signed_form(scheme, places->form) ? ST_SIG_IN_FORM : ST_SIG_MISSING;
+        status = why_unsigned(scheme, places);
     else if (buf_failed(&found))
         status = buf_status(&found, ST_SIG_MALFORMED);
     else if (found.len == 0)
@@ -457,8 +462,9 @@ static enum status check_body(const struct scheme *scheme, const struct buf *bod
 
     if (elements_open(scheme, places->json, &elements.list))
         return check_elements(&elements, facts);
+    /* There is no list, and a member "0" must not vouch for others. */
     if (elements.list.path != NULL && !scheme_sends_secret(scheme))
-        return ST_SIG_MISSING; /* there is no list, and a member "0" must not vouch for others */
+        return why_unsigned(scheme, places);
     status = check_place(found->policy, scheme, found->request, body, places, found->now, facts);
     if (status == ST_SIG_FORGED && scheme->second_signature != NULL)
         status = check_second_place(found, scheme, body, places, facts);
