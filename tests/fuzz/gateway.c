@@ -31,7 +31,8 @@ static void check_reply(const char *json)
 
 static void check_gateway(const struct gateway *gateway, const struct buf *body)
 {
-    const struct scheme scheme = {.gateway = gateway, .form = gateway->form};
+    const struct scheme scheme = {
+        .gateway = gateway, .form = gateway->form, .signed_text = GATEWAY_PART};
     const char *type = body->data[0] == '-' ? "multipart/form-data; boundary=b" : FORM_MEDIA_TYPE;
     struct unverified opened = {.body.json = NULL};
     char detail[SCHEME_DETAIL_MAX] = "";

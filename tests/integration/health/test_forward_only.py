@@ -117,7 +117,7 @@ class OneForward(Site):
         self.look("messages_dead")
         for finding in self.findings():
             listed = self.say(re.search("hookonce (.*?) lists", finding["advice"])[1])
-            skip = re.search(r"run hookonce (.*?)\. Retry", finding["advice"])[1]
+            skip = re.search(r"run hookonce (.*?)\. Only then", finding["advice"])[1]
             self.say(skip.replace("ID", re.search(r"\S*evt_1\S*", listed)[0]) + " --yes")
         self.look()
 

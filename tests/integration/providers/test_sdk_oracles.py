@@ -74,6 +74,8 @@ def event_of(sender):
     else:
         text = presets.run("trigger", "--print", "--id", "{tag}", sender.provider, sample_types(sender.provider)[0])[1]
         body = {**json.loads(text), "text": "Zoë {tag}"} if text[0] == "{" else text
+        if sender.provider == "stripe":
+            body["livemode"] = True  # a test event is signed only with the secret that verified it
     text = body if isinstance(body, str) else json.dumps(body, separators=(",", ":"), ensure_ascii=False)  # some SDKs serialize it again
     return re.sub(r"\d{4}-\d\d-\d\dT[\d:]{8}", "{date}", re.sub(r"(?<=:)\d{10}(?=(000)?[,}])", "{seconds}", text))
 

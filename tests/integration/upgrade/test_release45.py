@@ -191,3 +191,4 @@ class ReceiptStates(releases.SideBySide):
 @hook.slow
 class Release50(Release48):
     release = "v50"
+    test_migration_reads_and_rewrites_no_large_table = None  # this release has every migration
