@@ -44,7 +44,7 @@ class Age(Case):
             findings = json.loads(self.operator("causes", "--json", before=later).stdout)
             self.assertEqual([(f["code"], f["severity"]) for f in findings], expected)
             for finding in findings:
-                self.assertIn("look for a newer archive where you got this one", finding["advice"])
+                self.assertIn("look for a newer archive or server bundle where you got this one", finding["advice"])
             self.assertEqual(self.operator("status", "--check", before=later).returncode, 0)
             self.assertEqual("notice [archive_outdated]" in self.operator("doctor", before=later).stdout, bool(expected))
 
