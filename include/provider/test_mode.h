@@ -12,7 +12,8 @@
 void test_mode_record(const struct scheme_policy *policy, int secret, struct jsonbuild context);
 
 /* Leaves a copy of a policy only the secret that a stored request context names. Returns false if
- * that secret is unknown or no longer configured. */
+ * that secret is unknown or no longer configured. A context of release 1.0.0 names none, and passes
+ * if the policy has only one. */
 bool test_mode_keep_secret(struct scheme_policy *policy, const char *context) MUST_CHECK;
 
 #endif

@@ -34,11 +34,19 @@ static int find_recorded(const struct secrets *secrets, const char *context)
     return -1;
 }
 
+/* Release 1.0.0 stored the request of a forward without any record of its secret. */
+static bool predates_records(const char *context)
+{
+    return jsonpath_find(context, "original.signed_in") != NULL &&
+           jsonpath_find(context, "original.secret_tag") == NULL &&
+           jsonpath_find(context, "test_secret") == NULL;
+}
+
 bool test_mode_keep_secret(struct scheme_policy *policy, const char *context)
 {
     const int own = find_recorded(&policy->secrets, context);
 
     if (own >= 0)
         renewal_keep_secret(policy, own, 1);
-    return own >= 0;
+    return own >= 0 || (policy->secrets.count == 1 && predates_records(context));
 }

@@ -106,6 +106,20 @@ class TestMode(Forward):
         self.replay()
         self.assertRefused()
 
+    def test_events_of_release_1_0(self):
+        """They have no record, so they are sent as before, until there is a sign of live mode."""
+        self.site(TEST)
+        self.rehearse()
+        self.db.sql("UPDATE webhook_inbox SET request = (request - 'test_secret') #- '{original,secret_tag}'")
+        self.assertEqual(self.sent(), ["evt_test"])
+        self.site(TEST, LIVE)
+        self.replay()
+        self.assertRefused()
+        self.site(LIVE)
+        self.assertAnswer(self.cgi(event("evt_live"), LIVE), 200, "accepted")
+        self.cli("retry", "evt_test", "--yes")
+        self.assertRefused()
+
     def test_backfill(self):
         self.site(TEST, forwards=False)
         self.rehearse("evt_1", "ignored")
