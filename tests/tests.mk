@@ -99,7 +99,7 @@ $(B)/nomem: tests/tools/nomem.c tests/fuzz/input.c $(B)/hookonce.a
 
 # Writes a program's statements to a file, for psql (src/contributing.md). It must load libpq although it calls nothing by name.
 $(B)/log_sql.so: tests/tools/log_sql.c | $(B)
-	$(LINK) $(PQ_CFLAGS) -std=c11 $(WARN) -shared -fPIC -o $@ $< -Wl,--no-as-needed -lpq -ldl
+	$(LINK) $(CPPFLAGS) $(PQ_CFLAGS) -std=c11 $(OPT) $(WARN) -shared -fPIC $(LDFLAGS) -o $@ $< -Wl,--no-as-needed -lpq -ldl
 
 ##@ Test in depth
 
