@@ -70,8 +70,10 @@ static enum status adopt_sink(const struct known_sinks *known, struct ids *ids, 
     for (const char *id = ids->lines.data; *id != '\0'; id = next_line(id)) {
         const char *own = is_forward(id) ? NULL : sink_of_scope(known, scope, name);
 
-        if (own != NULL && *sink == NULL)
-            *sink = strcpy(ids->sink, own);
+        if (own != NULL && *sink == NULL) {
+            snprintf(ids->sink, sizeof(ids->sink), "%s", own);
+            *sink = ids->sink;
+        }
         mixed |= own == NULL || strcmp(own, *sink) != 0;
         scope = next_line(scope);
     }

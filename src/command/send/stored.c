@@ -129,7 +129,7 @@ static enum status check_event(const struct stored *stored, struct scheme_policy
 
     *signer = event.policy;
     signed_request_release(&event);
-    if (status == ST_OK && !resign_is_accepted(&e->policy) &&
+    if (status == ST_OK && e != NULL && !resign_is_accepted(&e->policy) &&
         stored->target.policy.secrets.count == 0)
         cmd_warn("events from %s cannot be re-signed, so the route may reject this one",
                  e->policy.scheme->provider);
