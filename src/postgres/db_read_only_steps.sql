@@ -17,7 +17,9 @@ set_config('default_transaction_read_only', NULL, true)::boolean
 
 -- part: db_read_only_of_database
 -- The rows of pg_db_role_setting that apply to this database; 0 stands for all databases.
-setdatabase IN (0,
+-- In the quick test 0 is quoted, which makes it an oid. To compare an oid with an integer, a new session would first
+-- load every operator named "=", which takes as long as the rest of that test.
+setdatabase IN ('0',
                 -- include: db_catalogue_database
                )
 
@@ -26,7 +28,7 @@ setdatabase IN (0,
 (
  -- include: db_read_only_in_session
  OR EXISTS (SELECT FROM pg_db_role_setting
-             WHERE setrole = 0 AND
+             WHERE setrole = '0' AND
                    -- include: db_read_only_of_database
                AND 'default_transaction_read_only=off' <> ALL (setconfig)
                AND setconfig::text LIKE '%default_transaction_read_only=%'))
