@@ -16,7 +16,7 @@
 #define REPAIR_TEXT_MAX   1024
 #define REPAIR_REPORT_MAX 65536
 
-/* Why nothing may be changed. repair.sql uses these numbers. */
+/* Why nothing may be changed. repair_damage.sql uses these numbers. */
 enum repair_obstacle {
     REPAIR_NO_OBSTACLE,
     REPAIR_NAME_TAKEN,    /* another application's relations have names that hookonce needs */

@@ -83,13 +83,13 @@ enum status repair_query(struct db *db, const char *sql, const struct db_params 
     return status;
 }
 
-/* Runs repair_catalogue_sql with an ending. filled: the array of tables that have rows; NULL: not
+/* Runs repair_intact_sql or repair_plan_sql. filled: the array of tables that have rows; NULL: not
  * known yet. */
-static enum status compare(struct db *db, const char *ending, const struct repair *repair,
+static enum status compare(struct db *db, const char *sql, const struct repair *repair,
                            const char *filled, struct db_rows **plan)
 {
     struct db_rows *versions = NULL, *origins = NULL;
-    struct buf json, sql;
+    struct buf json;
     struct jsonbuild all = jsonbuild_new_array(&json);
     enum status status = read_table(db, "hookonce_versions", false, versions_sql, &versions);
 
@@ -97,23 +97,19 @@ static enum status compare(struct db *db, const char *ending, const struct repai
     if (status == ST_OK)
         status = read_table(db, "hookonce_origin", true, origins_sql, &origins);
     for (size_t i = 0; i < migrations_count; i++)
-        add_migration(&migrations[i], ending == repair_plan_sql, all);
-    buf_init(&sql, JSON_MAX);
-    buf_format(&sql, "%s%s", repair_catalogue_sql, ending);
-    if (status == ST_OK)
-        status =
-            buf_failed(&json) || buf_failed(&sql)
-                ? ST_NOMEM
-                : repair_query(
-                      db, sql.data,
-                      PARAMS(repair, .migrations = TEXT(json.data),
-                             .recorded = TEXT(
-                                 versions != NULL ? db_value(versions, 0, DB_ONLY_COLUMN) : "{}"),
-                             .filled = TEXT(filled), .recreate = BOOL(repair->recreate),
-                             .origins = TEXT(origins != NULL ? db_value(origins, 0, DB_ONLY_COLUMN)
-                                                             : NULL)),
-                      plan);
-    buf_release(&sql);
+        add_migration(&migrations[i], sql == repair_plan_sql, all);
+    if (status == ST_OK && buf_failed(&json))
+        status = ST_NOMEM;
+    if (status == ST_OK) {
+        const char *recorded = versions != NULL ? db_value(versions, 0, DB_ONLY_COLUMN) : "{}";
+        const char *count = origins != NULL ? db_value(origins, 0, DB_ONLY_COLUMN) : NULL;
+
+        status = repair_query(db, sql,
+                              PARAMS(repair, .migrations = TEXT(json.data),
+                                     .recorded = TEXT(recorded), .filled = TEXT(filled),
+                                     .recreate = BOOL(repair->recreate), .origins = TEXT(count)),
+                              plan);
+    }
     buf_release(&json);
     db_rows_free(origins);
     db_rows_free(versions);

@@ -41,7 +41,7 @@ MUTANTS = {
          ["outbox/test_unrecordable.py::Unrecordable::test_unconfirmed_delivery_is_not_repeated"]),
         ("signs repeat a bad message without limit", [("src/outbox/queue/recovery.sql", "early_retries + 1", "0")],
          ["outbox/test_recovery.py::Recovery::test_bad_message_has_five_early_retries"]),
-        ("a changed hookonce_once is accepted", [("src/admin/repair.sql", " AND prosecdef = ('definer' = ANY (details))", "")],
+        ("a changed hookonce_once is accepted", [("src/admin/repair_catalogue.sql", " AND prosecdef = ('definer' = ANY (details))", "")],
          ["forward/test_marks.py::Function::test_migrate_restores_it"]),
         ("who may have a message is not kept for each sink", [("src/outbox/queue/record.sql", "CASE WHEN seen THEN first_sent_at END", "first_sent_at")],
          ["outbox/test_dispatch.py::Failures::test_who_may_have_it"]),
