@@ -18,6 +18,7 @@ import time
 import unittest
 
 import hook
+import process_tree
 
 CONF = os.path.join(hook.ROOT, "httpd-conf")
 OWN_PATHS = re.compile(r"(?<![\w.])(?=/(?:usr/local|etc/hookonce|home/me|run|var)[/.])")
@@ -171,6 +172,7 @@ class Instance:
         # a child that the server before made just now may still hold it
         hook.wait_for(lambda: hook.port_is_free(self.port), 20, "the port")
         self.server = self.run(command[self.kind])
+        self.started = (process_tree.status(self.server.pid) or [0])[-1]
         hook.wait_for(self.listens, 20, self.kind)
 
     def run(self, command, **more):
@@ -270,6 +272,9 @@ class Instance:
             except subprocess.TimeoutExpired:
                 p.kill()
                 p.wait()
+        # Apache listens before it handles SIGTERM. If the signal comes in between, it dies without ending its children.
+        if self.server is not None and self.server.returncode < 0:
+            process_tree.kill_sessions({self.server.pid: self.started})
 
     def stop(self):
         """Ends all of it; returns the responders that were left, and sanitizers' reports."""
