@@ -64,6 +64,9 @@ int text_width(FILE *stream);
 /* Returns whether a space-separated list contains a word. */
 bool text_has_word(const char *words, const char *word) MUST_CHECK;
 
+/* Returns the start of the next line, or else the end of the text. */
+const char *text_next_line(const char *text);
+
 /* Appends a word, quoted for a shell where needed. */
 void text_shell_word(struct buf *line, const char *word);
 

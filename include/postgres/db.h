@@ -224,6 +224,7 @@ const char *db_error(const struct db *db);
 bool db_failed_with(const struct db *db, const char *sqlstate) MUST_CHECK;
 
 #define SQLSTATE_SETTINGS     "08001" /* the host name, certificates or a file of the connection */
+#define SQLSTATE_READ_ONLY    "25006" /* its status is ST_DB_LOST */
 #define SQLSTATE_NO_PRIVILEGE "42501"
 #define SQLSTATE_NO_TABLE     "42P01"
 #define SQLSTATE_DISK_FULL    "53100" /* its status is ST_DB_DOWN */

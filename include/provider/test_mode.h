@@ -16,4 +16,7 @@ void test_mode_record(const struct scheme_policy *policy, int secret, struct jso
  * if the policy has only one. */
 bool test_mode_keep_secret(struct scheme_policy *policy, const char *context) MUST_CHECK;
 
+/* Returns whether an API key of Stripe is one for test mode. Unlike a secret, it says so. */
+bool test_mode_is_test_key(const char *api_key) MUST_CHECK;
+
 #endif

@@ -3,6 +3,7 @@
 #include "admin/states.h"
 #include "common/buf.h"
 #include "common/charset.h"
+#include "common/text.h"
 #include "common/transcode.h"
 
 #include <ctype.h>
@@ -134,12 +135,6 @@ static bool parse_json(const char *text, struct id_list *list)
     return good;
 }
 
-static const char *next_line(const char *at)
-{
-    at += strcspn(at, "\n");
-    return *at == '\0' ? at : at + 1;
-}
-
 /* Returns the closing quote of the cell that begins at at, or NULL. "" is a literal quote. */
 static const char *closing_quote(const char *at)
 {
@@ -227,12 +222,12 @@ static const char *read_header(const char *text, const struct id_list *list, str
     for (int t = 0; titles[t] != NULL; t++) {
         const char *line = text + strspn(text, " \n");
 
-        for (int n = 0; n < (t == 0 ? HEADER_LINES : 1); n++, line = next_line(line)) {
+        for (int n = 0; n < (t == 0 ? HEADER_LINES : 1); n++, line = text_next_line(line)) {
             layout->separator = find_separator(line);
             layout->column = find_column(line, layout->separator, titles[t]);
             layout->scope = find_column(line, layout->separator, list->scope_title);
             if (layout->column >= 0)
-                return next_line(line);
+                return text_next_line(line);
         }
     }
     return text;
@@ -347,7 +342,7 @@ static void parse_table(const char *text, struct id_list *list)
 
     for (text = read_header(text, list, &layout); *text != '\0';) {
         if (is_decoration(text))
-            text = next_line(text);
+            text = text_next_line(text);
         else if (layout.column < 0)
             add_bare_row(&text, list);
         else
@@ -383,7 +378,7 @@ static void add_bare_ids(struct ids *ids, const char *lines)
 {
     ids->has_others = true;
     id_list_add(&ids->lines, lines, strlen(lines));
-    for (const char *at = lines; *at != '\0'; at = next_line(at))
+    for (const char *at = lines; *at != '\0'; at = text_next_line(at))
         add_scope(&ids->scopes, NULL);
     if (lines[0] != '\0' && lines[strlen(lines) - 1] == '\n') /* an empty id follows */
         add_scope(&ids->scopes, NULL);

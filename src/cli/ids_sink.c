@@ -7,12 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *next_line(const char *text)
-{
-    text += strcspn(text, "\n");
-    return text + (*text == '\n');
-}
-
 /* What confirms a guess at a row's sink. */
 struct known_sinks {
     const struct conf *conf; /* may be NULL */
@@ -48,10 +42,10 @@ static void keep_sink(const struct known_sinks *known, const char *sink, struct 
     const char *scope = ids->scopes.data, *next;
     char name[CONF_ENDPOINT_MAX + 1], *to = ids->lines.data;
 
-    for (const char *id = ids->lines.data; *id != '\0'; id = next, scope = next_line(scope)) {
+    for (const char *id = ids->lines.data; *id != '\0'; id = next, scope = text_next_line(scope)) {
         const char *own = sink_of_scope(known, scope, name);
 
-        next = next_line(id);
+        next = text_next_line(id);
         if (own == NULL || tenant_same_section(own, sink))
             to = (char *)memmove(to, id, (size_t)(next - id)) + (next - id);
     }
@@ -67,7 +61,7 @@ static enum status adopt_sink(const struct known_sinks *known, struct ids *ids, 
     char name[CONF_ENDPOINT_MAX + 1];
     bool mixed = false;
 
-    for (const char *id = ids->lines.data; *id != '\0'; id = next_line(id)) {
+    for (const char *id = ids->lines.data; *id != '\0'; id = text_next_line(id)) {
         const char *own = is_forward(id) ? NULL : sink_of_scope(known, scope, name);
 
         if (own != NULL && *sink == NULL) {
@@ -75,7 +69,7 @@ static enum status adopt_sink(const struct known_sinks *known, struct ids *ids, 
             *sink = ids->sink;
         }
         mixed |= own == NULL || strcmp(own, *sink) != 0;
-        scope = next_line(scope);
+        scope = text_next_line(scope);
     }
     if (mixed && *sink != NULL)
         return cmd_fail(ST_USAGE, "only some rows are for the sink %s: select one sink with --sink",

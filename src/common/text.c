@@ -310,6 +310,12 @@ bool text_has_word(const char *words, const char *word)
     return false;
 }
 
+const char *text_next_line(const char *text)
+{
+    text += strcspn(text, "\n");
+    return text + (*text == '\n');
+}
+
 void text_shell_word(struct buf *line, const char *word)
 {
     if (word[0] != '\0' && word[strcspn(word, " \t\n'\"\\$`*?[]{}()<>|&;!~#")] == '\0') {

@@ -84,7 +84,7 @@ static enum status store_once(struct db *db, struct store_state *state, struct r
  */
 static bool is_read_only(const struct db *db, enum status status)
 {
-    return status == ST_DB_LOST && db_failed_with(db, "25006");
+    return status == ST_DB_LOST && db_failed_with(db, SQLSTATE_READ_ONLY);
 }
 
 static void note_outage(struct store_state *state, const struct request *r, bool is_down)

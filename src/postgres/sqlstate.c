@@ -15,11 +15,11 @@ static const struct {
     const char *prefix;
     enum status status;
 } rows[] = {
-    {"08", ST_DB_LOST},       /* connection exceptions */
-    {"57P", ST_DB_LOST},      /* shutdown, crash, starting up, database dropped */
-    {"25006", ST_DB_LOST},    /* read-only: the primary is elsewhere */
-    {"57014", ST_DB_TIMEOUT}, /* statement_timeout */
-    {"55P03", ST_DB_TIMEOUT}, /* lock_timeout */
+    {"08", ST_DB_LOST},               /* connection exceptions */
+    {"57P", ST_DB_LOST},              /* shutdown, crash, starting up, database dropped */
+    {SQLSTATE_READ_ONLY, ST_DB_LOST}, /* the primary is elsewhere */
+    {"57014", ST_DB_TIMEOUT},         /* statement_timeout */
+    {SQLSTATE_LOCK_TIMEOUT, ST_DB_TIMEOUT},
     {"25P03", ST_DB_TIMEOUT}, /* idle_in_transaction_session_timeout */
     {"25P04", ST_DB_TIMEOUT}, /* transaction_timeout */
     {"40", ST_DB_RETRY},      /* serialization failure, deadlock */
@@ -27,10 +27,10 @@ static const struct {
     {"58", ST_DB_DOWN},       /* the server's own files */
     {"28", ST_DB_DENIED},     /* login refused */
     {"3D000", ST_DB_DENIED},  /* no such database */
-    {"42P01", ST_DB_SCHEMA},  /* no such table */
-    {"42703", ST_DB_SCHEMA},  /* no such column */
-    {"42501", ST_DB_SCHEMA},  /* no permission */
-    {"3F000", ST_DB_SCHEMA},  /* no such schema */
+    {SQLSTATE_NO_TABLE, ST_DB_SCHEMA},
+    {"42703", ST_DB_SCHEMA}, /* no such column */
+    {SQLSTATE_NO_PRIVILEGE, ST_DB_SCHEMA},
+    {"3F000", ST_DB_SCHEMA}, /* no such schema */
 };
 
 enum status sqlstate_classify(const char *sqlstate)

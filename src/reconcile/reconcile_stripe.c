@@ -11,6 +11,7 @@
 #include "common/text.h"
 #include "inbox/receipt.h"
 #include "provider/field.h"
+#include "provider/test_mode.h"
 #include "reconcile/reconcile_stripe.sql.h"
 #include "worker/worker.h"
 
@@ -306,7 +307,7 @@ static enum status check_key_mode(struct reconcile *r)
     bool live = r->endpoint->livemode == 1;
     enum status status = ST_OK;
 
-    if (r->listed_live || strstr(r->endpoint->api_key, "_test_") == NULL ||
+    if (r->listed_live || !test_mode_is_test_key(r->endpoint->api_key) ||
         (r->sends_held && r->type != NULL))
         return ST_OK;
     if (r->endpoint->livemode < 0)

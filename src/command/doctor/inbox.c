@@ -5,6 +5,7 @@
 #include "admin/diagnostics.h"
 #include "cli/installed.h"
 #include "common/audience.h"
+#include "provider/test_mode.h"
 #include "reconcile/reconcile.h"
 
 #include <inttypes.h>
@@ -140,7 +141,7 @@ static void check_livemodes(struct doctor *d, struct db *db, const struct conf *
         const struct conf_endpoint *e = conf_endpoint(conf, db_value(rows, row, LIVEMODE_ENDPOINT));
         bool live = db_true(rows, row, LIVEMODE_LIVE);
 
-        if (e != NULL && e->api_key != NULL && (strstr(e->api_key, "_test_") != NULL) == live)
+        if (e != NULL && e->api_key != NULL && test_mode_is_test_key(e->api_key) == live)
             doctor_report(
                 d, DOCTOR_FAILED, e->name,
                 "api_key is a %s key, but the events are in %s mode: use the matching key",
