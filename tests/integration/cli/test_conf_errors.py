@@ -5,6 +5,7 @@ import re
 import resource
 import subprocess
 
+import guides
 import hook
 import receiver
 from receiver import Route
@@ -12,12 +13,16 @@ from receiver import Route
 TOP, ENDPOINT, FORWARD, ALERTS = "top", "endpoint", "forward", "alerts"
 PLACES = {"above the first section": TOP, "in [endpoint NAME]": ENDPOINT, "in [alerts]": ALERTS}
 
+
+def documented(effect):
+    """The keys for which the guide's table "What an error stops" gives an effect that begins with these words."""
+    rows = re.findall(r"(?m)^\| (.*) \| (.*) \|$", guides.read("configuration").split("## What an error stops")[1])
+    return {name.replace("forward_secret", "secret") for keys, stops in rows if stops.startswith(effect) for name in re.findall(r"`(\w+)`", keys)}
+
+
 # Every other key is needed for receiving.
-SENDING = set("type url command secret header success_codes success_text ca_file timeout concurrency max_attempts rate idempotency_window"
-              " sign_url once".split())
-OPTIONAL = set("healthz drain idle_poll handler_attempts confine prepare log dashboard_operators base_url"
-               " spool_max_size spool_max_files spool_min_free".split())
-OWN_SECTION = {"type", "url", "command", "aggregate_type"}  # an endpoint cannot set these for its forwards
+SENDING, OPTIONAL = documented("Sending to it"), documented("Nothing")
+AGAINST_THE_GUIDE = 'the job of the key must agree with "What an error stops" in configuration.md'
 
 INVALID = {"secret": "********", "database": "********", "header": "X Token", "api_key": "file:" + hook.NOWHERE}  # others: ? ?
 # These take any text, so the error is to give them too often.
@@ -35,6 +40,7 @@ class Key:
     def __init__(self, text):
         self.name, where = re.match(r"(\w+), ([^:]+):", text).groups()
         self.place = PLACES.get(where, FORWARD)
+        self.inherited = "in [endpoint NAME] sets it" in text  # by the endpoint's forwards
         self.repeats = "may be given more than once" in text
         self.values = re.findall(r"^  (?:default:|one of) (\S+)", text, re.M) + ([hook.PATH] if self.name == "path" else list(VALUES))
 
@@ -42,7 +48,7 @@ class Key:
         return "%s = %s\n" % (self.name, INVALID.get(self.name, "? ?")) * (5000 if self.name in ANY_TEXT else 1)
 
     def fits(self, place):
-        return place == self.place or ((place, self.place) == (ENDPOINT, FORWARD) and self.name not in OWN_SECTION)
+        return place == self.place or (place == ENDPOINT and self.inherited)
 
 
 class Case(hook.Case):
@@ -135,8 +141,8 @@ class Errors(Case):
         for key in self.keys():
             with self.subTest(place=key.place, key=key.name):
                 expected = (EVERYTHING_WORKS, "critical") if key.name == "api_key" else self.expected(key)  # its file is missing
-                self.assertEqual(self.observe(key.place, key.invalid()), expected)
-                if key.place == FORWARD and key.name in SENDING - OWN_SECTION:
+                self.assertEqual(self.observe(key.place, key.invalid()), expected, AGAINST_THE_GUIDE)
+                if key.inherited and key.name in SENDING:
                     inherited = key.invalid().replace("secret", "forward_secret").replace("X Token", "X Token: 1")
                     self.assertEqual(self.observe(ENDPOINT, inherited), expected)
 
@@ -268,6 +274,6 @@ class Sinks(Case):
     def test_every_key(self):
         for key in (key for key in self.keys() if key.place == FORWARD):
             with self.subTest(key.name):
-                self.assertEqual(self.other_sink_works(key.invalid()), key.name in SENDING)
+                self.assertEqual(self.other_sink_works(key.invalid()), key.name in SENDING, AGAINST_THE_GUIDE)
                 if not key.repeats:
                     self.assertEqual(self.other_sink_works(self.repeated(key, self.site)), key.name in SENDING)

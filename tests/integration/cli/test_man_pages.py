@@ -43,7 +43,7 @@ def run(*args, env=None):
 
 
 def commands():
-    return re.findall(r"^  (\w+) ", run("help", "--all").stdout, re.M)
+    return re.findall(r"^  ([\w-]+) ", run("help", "--all").stdout, re.M)
 
 
 def options(command):
@@ -61,7 +61,7 @@ class Manual(unittest.TestCase):
 
     def test_commands(self):
         """Every sub-command has a section, and no other has."""
-        found = re.findall(r"^\.Ss (\w+)$", section(page("hookonce.1"), "COMMANDS"), re.M)
+        found = re.findall(r"^\.Ss ([\w-]+)$", section(page("hookonce.1"), "COMMANDS"), re.M)
         self.assertEqual(found, commands())
 
     @hook.slow
