@@ -64,8 +64,8 @@ class Releases(unittest.TestCase):
             self.assertEqual(re.findall(r"(?m)^## From ([\d.]+)$", guides.read(guide)), releases)
 
     def test_the_commits_are_those_that_the_upgrade_tests_build(self):
-        listed = dict(re.findall(r"\| (\d+) \| `([0-9a-f]{8})` \|", guides.read("upgrading")))
-        built = {file.stem[1:]: file.read_text()[:8] for file in ROOT.glob("tests/data/release/v*.commit") if int(file.stem[1:]) >= 24}
+        listed = set(re.findall(r"\| (\d+) \| `([0-9a-f]{8})` \|", guides.read("upgrading")))
+        built = {(file.stem[1:3], file.read_text()[:8]) for file in ROOT.glob("tests/data/release/v*.commit") if int(file.stem[1:3]) >= 24}
         self.assertEqual(listed, built)
 
 

@@ -1,5 +1,5 @@
-"""Releases 1.4.0 to 1.6.0 and 1.8.0, whose schema versions are 45, 47, 48 and 50. Their responders run on the current schema, and the
-current ones from 47 on. The receipts that 1.4.0 parks or purges have that state for the current programs."""
+"""Releases 1.4.0 to 1.6.0, 1.8.0 and 1.9.0, whose schema versions are 45, 47, 48 and 50. Their responders run on the current schema,
+and the current ones from 47 on. The receipts that 1.4.0 parks or purges have that state for the current programs."""
 import collections
 import json
 import os
@@ -31,7 +31,7 @@ class Release(releases.SideBySide):
 
     def setUp(self):
         super().setUp()
-        self.assertIn("at version %s," % self.release[1:], self.call("migrate").stdout)
+        self.assertIn("at version %s," % self.release[1:3], self.call("migrate").stdout)
         self.url = self.grant_as_release()
         self.configure(self.url)
 
@@ -192,3 +192,8 @@ class ReceiptStates(releases.SideBySide):
 class Release50(Release48):
     release = "v50"
     test_migration_reads_and_rewrites_no_large_table = None  # this release has every migration
+
+
+@hook.slow
+class Release190(Release50):
+    release = "v50-1.9.0"
