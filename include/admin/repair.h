@@ -37,6 +37,8 @@ struct repair {
     char owner[REPAIR_TEXT_MAX];  /* that role, quoted */
     int64_t handed_over;          /* how many objects it has got */
     char strays[REPAIR_TEXT_MAX]; /* those that the session's role may not give away; "": none */
+    char handover[REPAIR_REPORT_MAX]; /* lines of SQL with which a superuser can give them away */
+    char kept[REPAIR_TEXT_MAX];       /* those that may be another role's own work; "": none */
 };
 
 /* Fills in *repair and changes nothing. Reads only the catalogue and the version. Does not find the

@@ -159,30 +159,40 @@ static const char first_lock_sql[] =
     "END $$";
 
 /* The columns of schema_strays. */
-enum { STRAYS_COUNT, STRAYS_OWNER, STRAYS_NAMES, STRAYS_SCRIPT };
+enum { STRAYS_OWNER, STRAYS_COUNT, STRAYS_NAMES, STRAYS_STATEMENTS, STRAYS_SCRIPT, STRAYS_KEPT };
+
+static void copy_strays_column(const struct db_rows *strays, int column, char *to, size_t size)
+{
+    const char *value = db_value(strays, 0, column);
+
+    snprintf(to, size, "%s", value != NULL ? value : "");
+}
 
 /* Gives hookonce's objects to the inbox's owner, and notes those that remain with another role. */
 static enum status hand_over(struct db *db, struct repair *repair)
 {
-    struct db_rows *before = NULL, *after = NULL;
-    enum status status = repair_query(db, schema_strays_sql, NULL, &before);
+    struct db_rows *strays = NULL;
+    enum status status = repair_query(db, schema_strays_sql, NULL, &strays);
+    int64_t before;
 
-    if (status != ST_OK || db_number(before, 0, STRAYS_COUNT) == 0)
-        goto out;
-    if (db_value(before, 0, STRAYS_SCRIPT) != NULL)
-        status = db_script(db, db_value(before, 0, STRAYS_SCRIPT));
-    if (status == ST_OK)
-        status = repair_query(db, schema_strays_sql, NULL, &after);
     if (status != ST_OK)
-        goto out;
-    snprintf(repair->owner, sizeof(repair->owner), "%s", db_value(before, 0, STRAYS_OWNER));
-    repair->handed_over = db_number(before, 0, STRAYS_COUNT) - db_number(after, 0, STRAYS_COUNT);
-    if (db_number(after, 0, STRAYS_COUNT) > 0)
-        snprintf(repair->strays, sizeof(repair->strays), "%s", db_value(after, 0, STRAYS_NAMES));
-out:
-    db_rows_free(before);
-    db_rows_free(after);
-    return status;
+        return status;
+    before = db_number(strays, 0, STRAYS_COUNT);
+    if (db_value(strays, 0, STRAYS_SCRIPT) != NULL) {
+        status = db_script(db, db_value(strays, 0, STRAYS_SCRIPT));
+        db_rows_free(strays);
+        if (status == ST_OK)
+            status = repair_query(db, schema_strays_sql, NULL, &strays);
+        if (status != ST_OK)
+            return status;
+    }
+    repair->handed_over = before - db_number(strays, 0, STRAYS_COUNT);
+    copy_strays_column(strays, STRAYS_OWNER, repair->owner, sizeof(repair->owner));
+    copy_strays_column(strays, STRAYS_NAMES, repair->strays, sizeof(repair->strays));
+    copy_strays_column(strays, STRAYS_STATEMENTS, repair->handover, sizeof(repair->handover));
+    copy_strays_column(strays, STRAYS_KEPT, repair->kept, sizeof(repair->kept));
+    db_rows_free(strays);
+    return ST_OK;
 }
 
 static enum status migrate_all(struct db *db, struct repair *repair, int *count)

@@ -132,34 +132,70 @@ SELECT string_agg(DISTINCT role, ', '), string_agg(DISTINCT c.oid::regclass::tex
 -- Follows schema_objects.sql. Finds those of hookonce's objects that do not belong to the inbox's owner, because another role
 -- has created them in a migration. The owner's pg_dump fails on such a table, and so does the owner's next migration of any of
 -- them. Indexes, triggers and identity sequences follow their table.
--- Returns their number, the owner, a description, and a script that hands over those that this role may; else null.
+-- Returns the owner; the number of these strays, a description, and the statements that hand them over; a script that hands
+-- over those that this role may, or null; and a description of the objects that stay with their holder, or null.
+
+-- 1. Find the objects that have hookonce's names. The repair has just compared the functions' definitions.
 , inbox AS (
   SELECT relnamespace AS schema, relowner AS owner FROM pg_class WHERE oid = to_regclass('webhook_inbox')
-), found (kind, name, holder) AS (
-  SELECT kind, c.oid::regclass::text, relowner
+), found (kind, listed_as, catalogue, id, name, holder) AS MATERIALIZED (
+  SELECT kind, name, c.tableoid, c.oid, c.oid::regclass::text, relowner
     FROM inbox, objects, pg_class AS c
    WHERE until IS NULL AND relname = name::name AND relnamespace = schema
      AND kind = CASE relkind WHEN 'r' THEN 'table' WHEN 'p' THEN 'table' WHEN 'v' THEN 'view' WHEN 'S' THEN 'sequence' END
   UNION ALL
-  SELECT kind, p.oid::regprocedure::text, proowner
+  SELECT kind, name, p.tableoid, p.oid, p.oid::regprocedure::text, proowner
     FROM inbox, objects, pg_proc AS p
    WHERE until IS NULL AND kind = 'function' AND proname = split_part(name, '(', 1)::name AND pronamespace = schema
      AND name = format('%s(%s)', proname, oidvectortypes(proargtypes))
-), strays AS (
-  -- A role that can migrate has the owner's privileges. Any other holder keeps its access by a grant.
-  SELECT found.*, owner, row_number() OVER (ORDER BY kind <> 'table', name) AS n,
-         format('ALTER %s %s OWNER TO %s;', kind, name, owner::regrole)
-           || CASE WHEN pg_has_role(holder, owner, 'USAGE') THEN ''
-                   ELSE format('GRANT ALL ON %s %s TO %s;', nullif(kind, 'view'), name, holder::regrole) END AS statements
+
+-- 2. Examine those of another role, because a name proves nothing. A view's query, a rule and the functions in an index run
+--    with the rights of their relation's owner. So a relation may carry its holder's code if it has a query or a rule, or if
+--    it or one of its parts uses something that is neither built in nor hookonce's.
+), examined AS (
+  SELECT found.*, owner, pg_has_role(holder, owner, 'USAGE') AS has_owners_rights,
+         kind = 'table' AND EXISTS (
+           SELECT unnest(details) FROM objects AS o WHERE o.kind = 'columns' AND o.name = listed_as AND until IS NULL
+           EXCEPT
+           SELECT attname FROM pg_attribute WHERE attrelid = id) AS lacks_columns,
+         kind <> 'function' AND (EXISTS (SELECT FROM pg_rewrite WHERE ev_class = id) OR EXISTS (
+           SELECT FROM (SELECT classid, objid FROM pg_depend WHERE (refclassid, refobjid) = (catalogue, id) AND deptype IN ('a', 'i')
+                        UNION SELECT catalogue, id) AS parts
+                  JOIN pg_depend USING (classid, objid)
+            WHERE deptype = 'n' AND refclassid <> 'pg_namespace'::regclass
+              AND (refclassid, refobjid) NOT IN (SELECT ours.catalogue, ours.id FROM found AS ours))) AS may_carry_code
     FROM found, inbox WHERE holder <> owner
+
+-- 3. Decide. A holder with the owner's rights, as every role that can migrate has, gains nothing by its code and needs no grant.
+), judged AS (
+  SELECT *, lacks_columns OR may_carry_code AND NOT has_owners_rights AS stays,
+         format('%s %s (%s)', kind, name, holder::regrole) AS description
+    FROM examined
+
+-- 4. Write the statements. Any other holder keeps its access, but gets no privilege to add triggers.
+), strays AS (
+  SELECT holder, description, row_number() OVER (ORDER BY kind <> 'table', name) AS n,
+         concat_ws(' ', format('ALTER %s %s OWNER TO %s;', upper(kind), full_name, owner::regrole), grants) AS statements
+    FROM judged, LATERAL (SELECT identity FROM pg_identify_object(catalogue, id, 0)) AS qualified (full_name),
+         LATERAL (SELECT string_agg(format('GRANT %s ON %s TO %s;', privileges, object, holder::regrole), ' ')
+                    FROM (SELECT CASE kind WHEN 'table' THEN 'SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES' ELSE 'ALL' END,
+                                 upper(kind) || ' ' || full_name
+                          UNION ALL
+                          SELECT 'ALL', 'SEQUENCE ' || (pg_identify_object(classid, objid, 0)).identity
+                            FROM pg_depend JOIN pg_sequence ON (classid, objid) = (catalogue, seqrelid)
+                           WHERE (refclassid, refobjid) = (catalogue, id) AND deptype IN ('a', 'i')) AS kept (privileges, object)
+                   WHERE NOT has_owners_rights) AS access (grants)
+   WHERE NOT stays
 )
-SELECT count(*), min(owner::regrole::text),
-       string_agg(format('%s %s (%s)', kind, name, holder::regrole), ', ' ORDER BY n) FILTER (WHERE n <= 3)
+SELECT (SELECT owner::regrole FROM inbox), count(*),
+       string_agg(description, ', ' ORDER BY n) FILTER (WHERE n <= 3)
          || CASE WHEN count(*) > 3 THEN format(' and %s more', count(*) - 3) ELSE '' END,
+       string_agg(statements, E'\n' ORDER BY n),
        -- Requests lock webhook_handlers first, and so must whoever locks the other tables.
        'DO ' || quote_literal('BEGIN LOCK webhook_handlers;'
                               || string_agg(statements, ' ' ORDER BY n) FILTER (WHERE pg_has_role(holder, 'USAGE'))
-                              || ' EXCEPTION WHEN insufficient_privilege THEN NULL; END')
+                              || ' EXCEPTION WHEN insufficient_privilege THEN NULL; END'),
+       (SELECT string_agg(description, ', ' ORDER BY name) FROM judged WHERE stays)
   FROM strays
 
 -- name: schema_close_functions

@@ -163,9 +163,16 @@ static void print_owners(const struct repair *repair)
         printf("gave %lld of hookonce's objects to the inbox's owner, %s\n",
                (long long)repair->handed_over, repair->owner);
     if (repair->strays[0] != '\0')
-        cmd_warn(
-            "some of hookonce's objects do not belong to the inbox's owner, %s, so that role's pg_dump and upgrades may fail: %s. To hand them over, migrate once as a superuser, such as postgres",
-            repair->owner, repair->strays);
+        cmd_warn("some of hookonce's objects do not belong to the inbox's owner, %s, so that "
+                 "role's pg_dump and upgrades may fail: %s. To hand them over, run this SQL as a "
+                 "superuser:\n%s",
+                 repair->owner, repair->strays, repair->handover);
+    if (repair->kept[0] != '\0')
+        cmd_warn("these objects have hookonce's names, but stay with another role, because they "
+                 "may contain that role's code: %s. The inbox's owner, %s, may be unable to dump "
+                 "or upgrade them. Read their definitions before you change their owner, with "
+                 "whose rights that code would run",
+                 repair->kept, repair->owner);
 }
 
 /* Prints what was repaired, the schema version, and after an upgrade the previous one. */

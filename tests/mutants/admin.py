@@ -99,6 +99,8 @@ MUTANTS = {
     11: (
         ("migrate keeps what it creates", [("src/admin/schema.sql", "WHERE holder <> owner", "WHERE false")],
          ["upgrade/test_owners.py::Owners::test_a_superuser_upgrades"]),
+        ("migrate takes a table with another role's code", [("src/admin/schema.sql", " OR may_carry_code AND NOT has_owners_rights", "")],
+         ["upgrade/test_owners.py::Owners::test_another_roles_code_stays_with_that_role"]),
     ),
     12: (
         ("an action takes rows that were not counted", [("src/admin/events_change.sql", "(:receipt_qualifies AND (", "(:receipt_qualifies OR (")],

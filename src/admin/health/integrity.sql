@@ -161,7 +161,7 @@ SELECT 'database', 0, 0, 0,
        CASE WHEN locked_out
             THEN format('as the database''s owner, run this SQL: GRANT CONNECT ON DATABASE %I TO %I;', current_database(), rolname)
             WHEN EXISTS (SELECT FROM home, tables WHERE relowner <> owner)
-            THEN 'run hookonce migrate as a superuser, such as postgres: a table does not belong to the inbox''s owner, whose pg_dump may fail'
+            THEN 'run hookonce migrate, and follow its warning: a table does not belong to the inbox''s owner, whose pg_dump may fail'
             ELSE format('as the tables'' owner, run psql -v %s=%s -v schema=%s -f db/roles.sql',
                         CASE WHEN works THEN 'role' ELSE 'responder' END,
                         CASE WHEN rolname ~ '^[\w.-]+$' THEN rolname::text ELSE quote_literal(rolname) END,

@@ -77,12 +77,27 @@ class Owners(hook.Case):
         monitor = self.role()[1]
         self.migrate_as_1_8()
         self.run_as(self.admin, "GRANT SELECT ON hookonce_exemptions TO " + monitor)
-        self.assertRegex(self.migrate(self.shop).stderr, r"pg_dump.*table hookonce_exemptions \(%s\).*as a superuser" % self.admin)
-        self.assertIn("run hookonce migrate as a superuser", " ".join(self.hookonce("causes", code=None).stdout.split()))
         self.assertNotIn("nothing to do", self.migrate(self.admin).stdout)
         self.assertHandedOver(self.admin)
         self.assertEqual(self.site.one("SELECT has_table_privilege('%s', 'hookonce_exemptions', 'SELECT')" % monitor), "t")
         self.assertEqual(self.site.sql("SELECT command, note FROM hookonce_actions"), [("migrate", "repaired the schema")])
+
+    @hook.long
+    def test_the_warning_has_the_statements(self):
+        """A superuser then need not migrate, which would run the site's triggers."""
+        self.install(3, "hooks")
+        self.run_as(self.admin, releases.migrations(50).removeprefix(releases.migrations(3)))
+        warning, statements = self.migrate(self.shop).stderr.split("\n", 1)
+        self.assertRegex(warning, r"pg_dump.*table hookonce_actions \(%s\).* more.*SQL as a superuser:" % self.admin)
+        self.assertIn("ALTER TABLE hooks.hookonce_exemptions OWNER TO %s;\n" % self.shop, statements)
+        self.site.sql(statements)
+        self.assertHandedOver(self.admin)
+
+    @hook.long
+    def test_the_health_check_leads_to_the_warning(self):
+        self.migrate_as_1_8()
+        self.assertIn("ALTER TABLE public.hookonce_exemptions OWNER", self.migrate(self.shop).stderr)
+        self.assertIn("run hookonce migrate, and follow its warning", " ".join(self.hookonce("causes", code=None).stdout.split()))
 
     @hook.long
     def test_the_users_objects_stay(self):
@@ -96,11 +111,44 @@ class Owners(hook.Case):
     def test_another_holder_keeps_its_access(self):
         reader = self.role()[1]
         self.install(50)
-        objects = "TABLE invoices", "VIEW hookonce_receipts", "SEQUENCE outbox_lease_tokens", "FUNCTION hookonce_once(text, text)"
+        objects = "TABLE ledger_entries", "TABLE outbox", "SEQUENCE outbox_lease_tokens", "FUNCTION hookonce_once(text, text)"
         self.site.sql(";".join("ALTER %s OWNER TO %s" % (name, reader) for name in objects))
         self.assertIn(" and 1 more", self.migrate(self.shop).stderr)
         self.migrate(self.admin)
         self.assertHandedOver(reader)
-        self.run_as(reader, "DELETE FROM invoices; SELECT nextval('outbox_lease_tokens')")
-        self.assertEqual(self.site.sql("SELECT has_table_privilege('{0}', 'hookonce_receipts', 'SELECT'),"
-                                       " has_function_privilege('{0}', 'hookonce_once(text, text)', 'EXECUTE')".format(reader)), [("t", "t")])
+        self.run_as(reader, "DELETE FROM ledger_entries; SELECT nextval('outbox_lease_tokens')")
+        dump = subprocess.run(["pg_dump", "-t", "ledger_entries", "-d", self.url(reader)], capture_output=True, text=True)
+        self.assertEqual((dump.returncode, dump.stderr), (0, ""))
+        self.assertEqual(self.site.sql("SELECT has_table_privilege('{0}', 'outbox', 'TRIGGER'),"
+                                       " has_function_privilege('{0}', 'hookonce_once(text, text)', 'EXECUTE')".format(reader)), [("f", "t")])
+
+    @hook.long
+    def test_another_roles_code_stays_with_that_role(self):
+        """It would run with the rights of the inbox's owner."""
+        customer = self.role()[1]
+        self.install(50)
+        changes = {
+            "table invoices": "CREATE INDEX ON invoices (mine(id))",
+            "table ledger_entries": "CREATE RULE mine AS ON DELETE TO ledger_entries DO ALSO NOTIFY mine",
+            "table webhook_workers": "ALTER TABLE webhook_workers ADD note checked",
+            "table webhook_reconciled": "ALTER TABLE webhook_reconciled ADD CHECK (mine(endpoint) <> '')",
+            "view hookonce_reviews": "DROP VIEW hookonce_reviews; CREATE VIEW hookonce_reviews AS SELECT rolname FROM pg_authid"}
+        self.site.sql("GRANT CREATE ON SCHEMA public TO {0};".format(customer)
+                      + ";".join("ALTER %s OWNER TO %s" % (name, customer) for name in changes))
+        self.run_as(customer, "CREATE FUNCTION mine(text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT $1';"
+                              "CREATE DOMAIN checked AS text CHECK (mine(VALUE) <> '');" + ";".join(changes.values()))
+        before = self.owned(customer)
+        run = self.migrate(self.admin)
+        self.assertEqual(self.owned(customer), before)
+        self.assertNotIn("ALTER", run.stderr)
+        for name in changes:
+            self.assertIn("%s (%s)" % (name, customer), run.stderr)
+
+    @hook.long
+    def test_a_table_with_other_columns_stays(self):
+        """The repair does not look at a later release's schema, so nothing else refuses this table."""
+        self.install(50)
+        self.run_as(self.shop, "INSERT INTO hookonce_versions (version, name) VALUES (9999, 'later'); DROP TABLE invoices CASCADE")
+        self.run_as(self.admin, "CREATE TABLE invoices (id text, total numeric)")
+        self.assertIn("table invoices (%s)" % self.admin, self.migrate(self.admin).stderr)
+        self.assertEqual(self.owned(self.admin), ["table invoices"])
