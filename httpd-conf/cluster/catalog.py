@@ -3,7 +3,7 @@ import re
 
 from clusters import Failure, Session, quote
 
-# The roles that own or may use something in a database, their groups and their members.
+# The roles that own or may use something in a database, their groups and their members, without the deputies of moves.
 ROLES = """
 WITH RECURSIVE used (oid) AS (
     SELECT refobjid FROM pg_shdepend, pg_database AS d
@@ -13,7 +13,7 @@ WITH RECURSIVE used (oid) AS (
     SELECT setrole FROM pg_db_role_setting JOIN pg_database AS d ON d.oid = setdatabase WHERE datname = %s
     UNION
     SELECT CASE used.oid WHEN roleid THEN member ELSE roleid END
-      FROM used JOIN pg_auth_members ON used.oid IN (roleid, member) WHERE used.oid >= 16384
+      FROM used JOIN pg_auth_members ON used.oid IN (roleid, member) WHERE used.oid >= 16384 AND pg_get_userbyid(member) !~ '^hookonce_move_'
 )
 SELECT rolname, rolpassword, format('CREATE ROLE %%I %%s PASSWORD %%L CONNECTION LIMIT %%s %%s', rolname,
            concat_ws(' ', CASE WHEN rolcanlogin THEN 'LOGIN' END, CASE WHEN NOT rolinherit THEN 'NOINHERIT' END,
@@ -21,7 +21,7 @@ SELECT rolname, rolpassword, format('CREATE ROLE %%I %%s PASSWORD %%L CONNECTION
                      CASE WHEN rolcreaterole THEN 'CREATEROLE' END, CASE WHEN rolreplication THEN 'REPLICATION' END,
                      CASE WHEN rolbypassrls THEN 'BYPASSRLS' END),
            rolpassword, rolconnlimit, 'VALID UNTIL ' || quote_literal(rolvaliduntil))
-  FROM used JOIN pg_authid USING (oid) WHERE oid >= 16384"""
+  FROM used JOIN pg_authid USING (oid) WHERE oid >= 16384 AND rolname !~ '^hookonce_move_'"""
 
 # inherit_option and set_option exist from PostgreSQL 16.
 MEMBERSHIPS = """
@@ -68,7 +68,7 @@ def copy_roles(source: Session, target: Session, site: str) -> None:
 
 
 def create_database(source: Session, target: Session, site: str, name: str) -> None:
-    """Creates an empty database with the site's encoding and locale, which only superusers can enter."""
+    """Creates an empty database with the site's encoding and locale, which no role has the privilege to enter."""
     row, encoding = source.run("SELECT to_jsonb(d), pg_encoding_to_char(encoding) FROM pg_database AS d WHERE datname = %s", site)[0]
     options = {"ENCODING": encoding, "LC_COLLATE": row["datcollate"], "LC_CTYPE": row["datctype"]}
     locale = row.get("datlocale") or row.get("daticulocale")
@@ -78,12 +78,20 @@ def create_database(source: Session, target: Session, site: str, name: str) -> N
         options.update(LOCALE_PROVIDER="builtin", BUILTIN_LOCALE=locale)
     clauses = " ".join("%s %s" % (key, target.literal(value)) for key, value in options.items() if value)
     target.run("CREATE DATABASE %s TEMPLATE template0 CONNECTION LIMIT 0 %s" % (name, clauses))
+    target.run("REVOKE CONNECT ON DATABASE {0} FROM PUBLIC; ALTER DATABASE {0} CONNECTION LIMIT -1".format(name))
+
+
+def copy_owner(original: Session, copy: Session) -> None:
+    """Gives the copy the site's owner, but does not admit that role yet."""
+    owner = original.column("SELECT datdba::regrole::text FROM pg_database WHERE datname = current_database()")[0]
+    copy.run("ALTER DATABASE {0} OWNER TO {1}; REVOKE CONNECT ON DATABASE {0} FROM {1}".format(copy.settings["dbname"], owner))
 
 
 def copy_properties(source: Session, target: Session, site: str, name: str) -> None:
-    """Gives the database `name` the site's owner, comment, privileges and settings."""
+    """Gives the database `name` the site's owner, comment, privileges and settings. Only superusers can then enter it."""
     owner, comment = source.run("SELECT datdba::regrole::text, shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = %s", site)[0]
-    statements = ["ALTER DATABASE %s OWNER TO %s" % (name, owner), "COMMENT ON DATABASE %s IS %s" % (name, target.literal(comment)),
+    statements = ["ALTER DATABASE %s CONNECTION LIMIT 0" % name, "ALTER DATABASE %s OWNER TO %s" % (name, owner),
+                  "COMMENT ON DATABASE %s IS %s" % (name, target.literal(comment)),
                   "REVOKE ALL ON DATABASE %s FROM PUBLIC, %s" % (name, owner), *source.column(PRIVILEGES, name, site)]
     for role, setting in source.run(SETTINGS, site):
         statements.append("ALTER %s DATABASE %s %s" % ("ROLE %s IN" % quote(role) if role else "", name, assignment(target, setting)))

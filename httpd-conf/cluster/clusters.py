@@ -20,7 +20,7 @@ OPTIONS = " ".join("-c " + setting for setting in (
     "TimeZone=UTC", "DateStyle=ISO", "IntervalStyle=postgres", "extra_float_digits=3", "bytea_output=hex"))
 DEFAULTS = {"connect_timeout": "10", "keepalives_idle": "10", "keepalives_interval": "5", "keepalives_count": "3",
             "tcp_user_timeout": "25000", "target_session_attrs": "read-write", "client_encoding": "UTF8",
-            "application_name": "hookonce-cluster", "options": OPTIONS}
+            "application_name": "hookonce-cluster"}
 
 
 class Failure(Exception):
@@ -77,8 +77,12 @@ class Session:
             return str(cursor.mogrify("%s", (value,)).decode())
 
     def open(self, database: str) -> "Session":
-        """Another session on the same server."""
-        return Session({**self.settings, "dbname": database})
+        """The superuser's session in a site's database, in which ordinary triggers and event triggers do not fire.
+        It must not touch the site's tables: merely planning a query can run the functions in their indexes."""
+        options = self.settings["options"] + " -c session_replication_role=replica"
+        if self.connection.server_version >= 170000:  # an event trigger can fire at login
+            options += " -c event_triggers=off"
+        return Session({**self.settings, "dbname": database, "options": options})
 
     def has_database(self, name: str) -> bool:
         return bool(self.run("SELECT 1 FROM pg_database WHERE datname = %s", name))
@@ -103,8 +107,9 @@ class Cluster:
     patroni_port: int
 
     def connect(self, **overrides: str) -> Session:
+        options = "%s %s" % (self.settings.get("options", ""), OPTIONS)
         try:
-            return Session({**DEFAULTS, **self.settings, "dbname": "postgres", **overrides})
+            return Session({**DEFAULTS, **self.settings, "dbname": "postgres", "options": options, **overrides})
         except psycopg2.Error as error:
             raise Failure("cluster %s: %s" % (self.name, error)) from error
 

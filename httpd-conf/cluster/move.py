@@ -21,6 +21,8 @@ import signal
 import time
 
 import catalog
+import deputy
+import owners
 import replica
 import sites
 from clusters import ERRORS, Cluster, Clusters, Failure, Session, named, quote, report
@@ -73,6 +75,8 @@ class Mover:
         if self.source.run("SELECT 1 FROM pg_replication_slots WHERE database = %s AND slot_name !~ %s UNION SELECT 1 FROM pg_subscription"
                            " JOIN pg_database AS d ON d.oid = subdbid WHERE datname = %s", self.site, replica.OWN_SLOTS, self.site):
             raise Failure("the site has a replication slot or subscription of its own, which cannot be moved: drop it first")
+        with self.source.open(self.site) as original:
+            owners.check(original, self.target, self.site)
 
     def advance(self, old: str, new: str, *statements: str) -> None:
         if not change_state(self.source, self.id, (old,), new, *statements):
@@ -87,6 +91,14 @@ class Mover:
         if self.source.run("SELECT 1 FROM pg_prepared_xacts WHERE database = %s", self.site):
             raise Failure("the site has a prepared transaction")
 
+    def open_source(self, login: dict[str, str]) -> Session:
+        """Unlike the superuser, the deputy is subject to the site's connection limit, which the site may have used up."""
+        limit = self.source.column("SELECT connection_limit FROM hookonce_cluster.moves WHERE id = %s", self.id)[0]
+        self.advance("copying", "copying", "ALTER DATABASE %s CONNECTION LIMIT -1" % quote(self.site))
+        reader = deputy.log_in(self.source, self.site, login)
+        self.advance("copying", "copying", "ALTER DATABASE %s CONNECTION LIMIT %d" % (quote(self.site), limit))
+        return reader
+
     def run(self, target_name: str, max_pause: int, checksums: bool) -> None:
         self.check()
         step("register the move")
@@ -96,21 +108,26 @@ class Mover:
         catalog.copy_roles(self.source, self.target, self.site)
         catalog.create_database(self.source, self.target, self.site, self.id)
         with self.source.open(self.site) as original, self.target.open(self.id) as copy:
-            copied = replica.Replica(original, copy, self.id)
-            self.copy_online(copied)
-            self.copy_paused(copied, max_pause)
-            self.finish_copy(copied, checksums)
+            # Not in the new sessions, which settle() may have missed: a deputy would then outlive its move.
+            login = deputy.create(self.source, self.target, self.id, original.column(owners.SITE_OWNERS))
+            for session in (original, copy):
+                deputy.grant_access(session, self.id, deputy.READ)
+            with self.open_source(login) as reader, deputy.log_in(self.target, self.id, login) as writer:
+                copied = replica.Replica(original, copy, reader, writer)
+                self.copy_online(copied)
+                self.copy_paused(copied, max_pause)
+                self.finish_copy(copied, checksums)
         step("commit")
         self.advance("paused", "committed", "ALTER DATABASE %s RENAME TO %s" % (quote(self.site), retired_name(self.id)))
 
     def copy_online(self, copied: replica.Replica) -> None:
         step("copy the schema")
-        copied.transfer("--schema-only")
+        copied.copy_schema()
         step("start replication")
         copied.subscribe()
         step("copy the rows")
         copied.catch_up()
-        copied.copy.run("SET LOCAL client_min_messages = error; ANALYZE")
+        copied.analyze()
         copied.catch_up()
 
     def copy_paused(self, copied: replica.Replica, max_pause: int) -> None:
@@ -135,6 +152,7 @@ class Mover:
         replica.drop_slots(self.source, self.site)
         copied.refresh_bindings()
         copied.refresh_views()
+        copied.drop_deputy()
         catalog.copy_roles(self.source, self.target, self.site)
         catalog.copy_properties(self.source, self.target, self.site, self.id)
         self.target.flush()
@@ -157,13 +175,15 @@ def discard_copy(target: Session, move_id: str) -> None:
         with target.open(move_id) as copy:
             replica.unsubscribe(copy, move_id)
     target.run("DROP DATABASE IF EXISTS %s WITH (FORCE)" % move_id)
+    deputy.drop(target, move_id)
 
 
 def unpublish(source: Session, move_id: str, site: str) -> None:
     step("remove the replication slot")
     replica.drop_slots(source, site)
     with source.open(site) as original:
-        original.run("SET LOCAL session_replication_role = replica; DROP PUBLICATION IF EXISTS " + move_id)
+        original.run("DROP PUBLICATION IF EXISTS " + move_id)
+        deputy.drop(original, move_id)
 
 
 def settle(clusters: Clusters, source: Session, move_id: str) -> None:

@@ -1,14 +1,14 @@
 """Builds a copy of a site's database with logical replication, and verifies it."""
 import contextlib
-import os
-import subprocess
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
-from typing import IO, Any
+from typing import Any
 
 from psycopg2.errors import ObjectInUse, UndefinedObject
 from psycopg2.extensions import make_dsn
 
+import deputy
+import dump
+import owners
 from clusters import Failure, Session, wait_until
 
 # Each table's name and columns, and whether it can be replicated. Publishing a table that has no
@@ -32,34 +32,37 @@ SELECT c.oid::regclass::text FROM pg_class AS c JOIN pg_attribute ON attrelid = 
  WHERE relname = 'webhook_handlers' AND relkind = 'r' AND attname IN ('handler', 'known_as') AND atttypid = 'text'::regtype
  GROUP BY c.oid HAVING count(*) = 2"""
 # What precedes a function's OID in webhook_handlers.known_as.
-KNOWN_HERE = "(SELECT format('%s/%s/', system_identifier, oid) FROM pg_control_system(), pg_database WHERE datname = current_database())"
+KNOWN_HERE = "SELECT format('%s/%s/', system_identifier, oid) FROM pg_control_system(), pg_database WHERE datname = current_database()"
 # Each binding, and the present signature of its function, in the spelling of webhook_handlers_check.
 BINDINGS = """
 SET LOCAL quote_all_identifiers = off;
 SELECT handler, known_as, coalesce(to_regprocedure(handler), (SELECT oid::regprocedure FROM pg_proc WHERE {here} || oid = known_as))::text
   FROM ONLY {table}"""
 REBIND = """
-SET LOCAL session_replication_role = replica;
 UPDATE ONLY {table} SET handler = {signature}, known_as = {here} || to_regprocedure({signature})::oid
  WHERE (handler, known_as) IS NOT DISTINCT FROM {binding}"""
+# The relations of some kinds, whether each is populated, and whether a superuser owns it.
+RELATIONS = ("SELECT oid::regclass::text, relispopulated, relowner IN (" + owners.SUPERUSERS + ")"
+             " FROM pg_class WHERE relkind = ANY (%s) AND relpersistence <> 't' AND oid >= 16384 ORDER BY oid")
+# A subscription applies rows as its owner. Before PostgreSQL 16, only a superuser can be made that owner, but it need not stay
+# one: no other session sees the deputy as a superuser, because this is one transaction. The event trigger keeps the site's
+# code from giving the subscription another login, such as the server's own.
+SUBSCRIBE = """
+SET LOCAL log_min_error_statement = panic;
+CREATE SUBSCRIPTION {name} CONNECTION {source} PUBLICATION {name} WITH (create_slot = false{options});
+ALTER ROLE {name} SUPERUSER; ALTER SUBSCRIPTION {name} OWNER TO {name}; ALTER ROLE {name} NOSUPERUSER;
+CREATE SCHEMA {name};
+CREATE FUNCTION {name}.refuse() RETURNS event_trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+    AS $$ BEGIN IF session_user = '{name}' THEN RAISE insufficient_privilege; END IF; END $$;
+CREATE EVENT TRIGGER {name} ON ddl_command_start WHEN TAG IN ('ALTER SUBSCRIPTION') EXECUTE FUNCTION {name}.refuse();
+ALTER EVENT TRIGGER {name} ENABLE ALWAYS"""
 
 
-def client(program: str, session: Session, *arguments: str, stdin: IO[bytes] | None = None, stdout: IO[bytes] | None = None) -> None:
-    """Runs pg_dump or psql on the session's database. The password stays off the command line."""
-    settings = dict(session.settings)
-    settings["options"] += " -c session_replication_role=replica"  # no triggers, no foreign key checks
-    environment = {**os.environ, "PGPASSWORD": settings.pop("password", "")}
-    result = subprocess.run([program, "--no-password", "--dbname", make_dsn(**settings), *arguments],
-                            stdin=stdin, stdout=stdout or subprocess.DEVNULL, stderr=subprocess.PIPE, env=environment)
-    if result.returncode != 0:
-        raise Failure("%s failed: %s" % (program, result.stderr.decode(errors="replace")))
-
-
-def fingerprint(session: Session, checksums: bool) -> dict[str, Any]:
+def fingerprint(session: Session, as_deputy: Session, checksums: bool) -> dict[str, Any]:
     found = {"sequence " + name: value for name, value in session.run(SEQUENCES)}
     found["large objects"] = session.run("SELECT count(*), %s FROM pg_largeobject" % (CHECKSUM % "loid, pageno, data" if checksums else "0"))
     for table, columns, _ in session.run(TABLES):
-        found["table " + table] = session.run("SELECT count(*), %s FROM ONLY %s" % (CHECKSUM % columns if checksums else "0", table))
+        found["table " + table] = as_deputy.run("SELECT count(*), %s FROM ONLY %s" % (CHECKSUM % columns if checksums else "0", table))
     return found
 
 
@@ -67,7 +70,7 @@ def unsubscribe(copy: Session, name: str) -> None:
     """Drops the subscription but not its slot, so that it works without the source."""
     if copy.run("SELECT 1 FROM pg_subscription WHERE subname = %s", name):
         copy.run("ALTER SUBSCRIPTION {0} DISABLE; ALTER SUBSCRIPTION {0} SET (slot_name = NONE)".format(name))
-        copy.run("SET client_min_messages = error; SET session_replication_role = replica; DROP SUBSCRIPTION %s; RESET ALL" % name)
+        copy.run("SET LOCAL client_min_messages = error; DROP SUBSCRIPTION {0}; DROP SCHEMA IF EXISTS {0} CASCADE".format(name))
 
 
 def drop_slots(source: Session, site: str) -> None:
@@ -81,33 +84,36 @@ def drop_slots(source: Session, site: str) -> None:
 
 
 class Replica:
-    """`name` names the publication, the subscription and its slot."""
+    """`original` and `copy` are the superuser's sessions, and `reader` and `writer` the deputy's in the same databases.
+    The deputy's name also names the publication, the subscription and its slot."""
 
-    def __init__(self, original: Session, copy: Session, name: str) -> None:
-        self.original, self.copy, self.name = original, copy, name
+    def __init__(self, original: Session, copy: Session, reader: Session, writer: Session) -> None:
+        self.original, self.copy, self.reader, self.writer, self.name = original, copy, reader, writer, writer.settings["user"]
         self.published = [table for table, _, replicable in original.run(TABLES) if replicable]
         self.schema = self.current_schema()
 
     def current_schema(self) -> list[bytes]:
         """The dump's statements, apart from this move's own and psql's random \\restrict keys."""
-        with tempfile.TemporaryFile() as dump:
-            client("pg_dump", self.original, "--schema-only", stdout=dump)
-            dump.seek(0)
-            return [line for line in dump if line.strip() and not line.startswith((b"--", b"\\")) and self.name.encode() not in line]
+        return [line for line in dump.client("pg_dump", self.original, "--schema-only").splitlines()
+                if line.strip() and not line.startswith((b"--", b"\\")) and self.name.encode() not in line]
 
-    def transfer(self, *options: str) -> None:
-        with tempfile.TemporaryFile() as dump:
-            client("pg_dump", self.original, *options, stdout=dump)
-            dump.seek(0)
-            client("psql", self.copy, "-X", "-q", "--single-transaction", "-v", "ON_ERROR_STOP=1", "-f", "-", stdin=dump)
+    def copy_schema(self) -> None:
+        dump.copy_schema(self.original, self.copy, self.writer)
 
     def subscribe(self) -> None:
+        """The source sends as the deputy too, because the site could replace a table with a view before its turn."""
         tables = " FOR TABLE " + ", ".join("ONLY " + table for table in self.published) if self.published else ""
-        self.original.run("SET LOCAL session_replication_role = replica; CREATE PUBLICATION %s%s" % (self.name, tables))
+        self.original.run("CREATE PUBLICATION {0}{1}; ALTER ROLE {0} REPLICATION".format(self.name, tables))
         self.original.run("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", self.name)
-        source = make_dsn(**{**self.original.settings, "application_name": self.name + "_stream"})
-        self.copy.run("SET LOCAL session_replication_role = replica; SET LOCAL log_min_error_statement = panic;"
-                      "CREATE SUBSCRIPTION {0} CONNECTION {1} PUBLICATION {0} WITH (create_slot = false)".format(self.name, self.copy.literal(source)))
+        source = make_dsn(**{**self.reader.settings, "application_name": self.name + "_stream"})
+        # Otherwise these versions would apply rows as each table's owner, and refuse a source that asks for no password.
+        options = ", run_as_owner = true, password_required = false" if self.copy.connection.server_version >= 160000 else ""
+        self.copy.run(SUBSCRIBE.format(name=self.name, source=self.copy.literal(source), options=options))
+
+    def analyze(self) -> None:
+        """Only a relation's owner may analyze or refresh it, so the superuser does both for its own, which use nothing of the site's."""
+        for table, _, is_superusers in self.copy.run(RELATIONS, ["r", "p"]):
+            (self.copy if is_superusers else self.writer).run("ANALYZE " + table)
 
     def check_errors(self) -> None:
         """A subscription retries forever. PostgreSQL 15 and later count its errors."""
@@ -131,32 +137,42 @@ class Replica:
         """Copies what replication does not: sequences, large objects, unlogged tables and those without a key."""
         if self.current_schema() != self.schema:
             raise Failure("the site's schema or privileges changed during the move")
-        self.transfer("--data-only", *("--exclude-table-data=" + table for table in self.published))
+        dump.copy_rows(self.original, self.copy, self.writer, self.published)
 
     def copy_sequences(self) -> None:
         """Again, because a superuser may have used one since copy_remainder."""
         for sequence, value in self.original.run(SEQUENCES + " WHERE last_value IS NOT NULL"):
-            self.copy.run("SELECT setval(%s, %s)", sequence, value)
+            self.writer.run("SELECT setval(%s, %s)", sequence, value)
 
     def refresh_bindings(self) -> None:
         """A binding finds a renamed handler by its OID, which is valid in one database only. The table's own trigger
-        could renew it, but the site's triggers and functions would then run as the superuser."""
+        could renew it, but the site's triggers would then fire too, and change rows that are already verified."""
+        old, new = (session.literal(session.column(KNOWN_HERE)[0]) for session in (self.original, self.copy))
         for table in self.original.column(BINDING_TABLES):
-            for handler, known_as, signature in self.original.run(BINDINGS.format(table=table, here=KNOWN_HERE)):
+            for handler, known_as, signature in self.reader.run(BINDINGS.format(table=table, here=old)):
                 if signature is not None:
-                    self.copy.run(REBIND.format(table=table, here=KNOWN_HERE, signature=self.copy.literal(signature),
-                                                binding=self.copy.literal((handler, known_as))))
+                    self.writer.run(REBIND.format(table=table, here=new, signature=self.writer.literal(signature),
+                                                  binding=self.writer.literal((handler, known_as))))
 
     def refresh_views(self) -> None:
-        views = "SELECT oid::regclass::text FROM pg_class WHERE relkind = 'm' AND (relispopulated OR %s) ORDER BY oid"
-        populated = self.original.column(views, False)
-        for view in self.copy.column(views, True):
-            if view in populated:
-                self.copy.run("SET LOCAL search_path = public; REFRESH MATERIALIZED VIEW " + view)
+        """A superuser's view gets no search_path, in which its functions could find the site's."""
+        populated = [view for view, is_populated, _ in self.original.run(RELATIONS, ["m"]) if is_populated]
+        for view, _, is_superusers in self.copy.run(RELATIONS, ["m"]):
+            if view in populated and is_superusers:
+                self.copy.run("REFRESH MATERIALIZED VIEW " + view)
+            elif view in populated:
+                self.writer.run("SET LOCAL search_path = public; REFRESH MATERIALIZED VIEW " + view)
+
+    def drop_deputy(self) -> None:
+        """Before the commit, after which nobody can enter the source's database to revoke the deputy's privileges."""
+        for session in (self.original, self.copy):
+            deputy.drop(session, self.name)
 
     def verify(self, checksums: bool) -> None:
+        self.original.run("ALTER ROLE %s NOREPLICATION" % self.name)  # the site's code could drop other slots with it
+        self.reader.run("BEGIN READ ONLY")  # never committed, so the site's code changes nothing on the source
         with ThreadPoolExecutor() as pool:
-            original, copy = pool.map(lambda session: fingerprint(session, checksums), (self.original, self.copy))
+            original, copy = pool.map(fingerprint, (self.original, self.copy), (self.reader, self.writer), (checksums, checksums))
         different = sorted(name for name in original.keys() | copy.keys() if original.get(name, ()) != copy.get(name, ()))
         if different:
             raise Failure("the copy differs in " + ", ".join(different))

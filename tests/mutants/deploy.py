@@ -22,6 +22,10 @@ MUTANTS = {
          ["deploy/test_cron.py::WebFiles::test_a_deleted_cgi_bin_is_reported"]),
     ),
     11: (
+        ("a move verifies a site's tables as the superuser", [("httpd-conf/cluster/replica.py", "= as_deputy.run(", "= session.run(")],
+         ["cluster/test_move.py::Move::test_sites_code_never_runs_as_a_superuser"]),
+        ("a move applies a site's rows as the superuser", [("httpd-conf/cluster/replica.py", " ALTER SUBSCRIPTION {name} OWNER TO {name};", "")],
+         ["cluster/test_move.py::Move::test_sites_code_never_runs_as_a_superuser"]),
         ("front: any 2xx is an acceptance", [("httpd-conf/packaging/front.in.php", " && preg_grep($mark, $response['headers'])", "")],
          ["forward/test_no_harm.py::BrokenHookonce::test_only_a_marked_success_is_an_acceptance"]),
         ("front: silence runs the shop", [("httpd-conf/packaging/front.in.php", "give_up('hookonce has not responded in time');", "")],

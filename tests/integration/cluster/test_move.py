@@ -1,4 +1,5 @@
-"""hookonce-cluster between two plain servers: a site is never writable twice, never lost, and never left paused."""
+"""hookonce-cluster between two plain servers: a site is never writable twice, never lost, and never left paused,
+and its code never runs as a superuser."""
 import contextlib
 import itertools
 import os
@@ -59,6 +60,53 @@ SELECT lo_get(oid), lomacl FROM pg_largeobject_metadata;
 SELECT * FROM "Keyless *.%"; SELECT * FROM cache; SELECT * FROM total; SELECT count(*) FROM parts;
 INSERT INTO "Keyed *.%" DEFAULT VALUES RETURNING id; DELETE FROM "Keyed *.%" WHERE id > 1; SELECT setval('"Keyed *.%_id_seq"', 1)"""
 
+# noted() returns its second argument. It writes to the server's log which roles run it: at first, and after each way of shedding a role.
+NOTED = """
+CREATE FUNCTION note(place text) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    statement text;
+BEGIN
+    FOREACH statement IN ARRAY ARRAY['SELECT', 'RESET ROLE', 'SET ROLE NONE', 'RESET SESSION AUTHORIZATION'] LOOP
+        BEGIN EXECUTE statement; EXCEPTION WHEN insufficient_privilege THEN NULL; END;
+        RAISE LOG 'noted|%|%|%|%', place, current_user, session_user,
+            (SELECT bool_or(rolsuper) FROM pg_catalog.pg_roles WHERE rolname IN (current_user, session_user));
+    END LOOP;
+END $$;
+CREATE FUNCTION noted(place text, n bigint) RETURNS bigint LANGUAGE plpgsql IMMUTABLE AS 'BEGIN PERFORM public.note(place); RETURN n; END';
+CREATE FUNCTION noting() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM public.note(TG_ARGV[0]); RETURN NEW; END';
+CREATE FUNCTION noting_ddl() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM public.note('event trigger'); END $$;
+CREATE DOMAIN checked AS bigint CHECK (noted('domain', VALUE) > 0)"""
+WATCH = """
+ALTER TABLE {0} ADD CHECK (noted('constraint', id) > 0), ADD preset bigint DEFAULT noted('default', 1), ADD typed checked DEFAULT 1,
+                ADD derived bigint GENERATED ALWAYS AS (noted('generated column', id)) STORED;
+CREATE INDEX ON {0} (noted('index expression', id));
+CREATE INDEX ON {0} (id) WHERE id > noted('index predicate', 0);
+CREATE TRIGGER replica BEFORE INSERT ON {0} FOR EACH ROW EXECUTE FUNCTION noting('replica trigger');
+ALTER TABLE {0} ENABLE REPLICA TRIGGER replica;
+CREATE MATERIALIZED VIEW {0}_total AS SELECT noted('materialized view', count(*)) FROM {0}"""
+RUN_BY_A_MOVE = {"constraint", "domain", "generated column", "index expression", "index predicate", "replica trigger", "materialized view"}
+
+# Objects of two roles of the site and of the superuser, which depend on each other or lack their owners' usual privileges.
+OWNERS = """
+CREATE ROLE "SITE app"; GRANT "SITE app" TO "SITE";
+CREATE EXTENSION citext;
+CREATE TABLE plans (id serial PRIMARY KEY, name citext); INSERT INTO plans (name) VALUES ('small'); GRANT REFERENCES ON plans TO "SITE app";
+CREATE TABLE private (note text); INSERT INTO private VALUES ('of the host');
+CREATE MATERIALIZED VIEW plan_count AS SELECT count(*) FROM plans;
+CREATE SCHEMA closed;
+CREATE TYPE closed.mood AS ENUM ('fine'); ALTER TYPE closed.mood OWNER TO "SITE";
+CREATE FUNCTION closed.score(closed.mood) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 1'; ALTER FUNCTION closed.score OWNER TO "SITE";
+CREATE CAST (closed.mood AS int) WITH FUNCTION closed.score;
+CREATE TYPE span AS RANGE (subtype = float8); ALTER TYPE span OWNER TO "SITE";
+CREATE TABLE closed.accounts (id serial PRIMARY KEY, plan int REFERENCES plans, mood closed.mood); ALTER TABLE closed.accounts OWNER TO "SITE app";
+INSERT INTO closed.accounts (plan) VALUES (1);
+ALTER TABLE closed.accounts ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY nobody ON closed.accounts USING (false);
+CREATE VIEW moods AS SELECT mood::int FROM closed.accounts; ALTER VIEW moods OWNER TO "SITE";
+REVOKE ALL ON orders FROM "SITE"; INSERT INTO orders (event_id) VALUES ('evt_1');
+ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO "SITE app";
+ALTER DEFAULT PRIVILEGES FOR ROLE "SITE" REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
+COMMENT ON TABLE closed.accounts IS 'a comment'"""
+
 # hookonce-cluster recover, delayed once after it has disconnected the copy, until the copy is back.
 RECOVER_SLOWLY = """
 import pathlib, sys, clusters, move
@@ -84,6 +132,16 @@ def sql(cluster, database, text):
     return postgres.Connection(url(cluster, database)).run(text)
 
 
+def log_of(cluster):
+    return pathlib.Path(SERVERS[cluster], "server.log").read_text()
+
+
+def dump(cluster, database):
+    """The schema and the rows, without psql's random keys."""
+    text = subprocess.run(["pg_dump", "-d", url(cluster, database)], env=stack.client_environment(), check=True, stdout=subprocess.PIPE, text=True).stdout
+    return [line for line in text.splitlines() if not line.startswith(("\\restrict", "\\unrestrict"))]
+
+
 def start_server(cluster):
     hook.cluster("start", SERVERS[cluster], "--no-sync", "wal_level = logical", "wal_retrieve_retry_interval = 100ms", "wal_writer_delay = 20ms")
 
@@ -102,6 +160,21 @@ def without_standby(cluster):
         configure("")
 
 
+@contextlib.contextmanager
+def rejecting_all_but(cluster, role):
+    rules = pathlib.Path(SERVERS[cluster], "data/pg_hba.conf")
+
+    def configure(text):
+        rules.write_text(text)
+        hook.cluster("restart", SERVERS[cluster])
+    before = rules.read_text()
+    configure("local all %s trust\n" % role)
+    try:
+        yield
+    finally:
+        configure(before)
+
+
 class Writer(threading.Thread):
     """A client without a pooler that writes to whichever server lets it, and keeps its connections."""
 
@@ -117,6 +190,29 @@ class Writer(threading.Thread):
                 self.committed += session.run("INSERT INTO orders (event_id) VALUES ('%d') RETURNING id, event_id" % number)
             if self.stop.wait(0.03):
                 return
+
+
+class Provider(threading.Thread):
+    """Sends each event to both servers, again and again until one has acknowledged it."""
+
+    def __init__(self, site):
+        super().__init__(daemon=True)
+        self.environments = [hook.environment(DATABASE_URL=url(cluster, site, site), STRIPE_WEBHOOK_SECRET=hook.SECRET) for cluster in SERVERS]
+        self.acknowledged, self.stop = [], threading.Event()
+        self.start()
+
+    def run(self):
+        while True:
+            event_id = "evt_%d" % len(self.acknowledged)
+            body = hook.event(event_id, "checkout.session.completed", {"id": "cs_1"})
+            if 200 in [hook.cgi(environment, hook.signed(body), body).status for environment in self.environments * 2]:
+                self.acknowledged.append(event_id)
+            if self.stop.wait(0.05):
+                return
+
+    def wait_for_more(self):
+        wanted = len(self.acknowledged) + 3
+        hook.wait_for(lambda: len(self.acknowledged) >= wanted, hook.PATIENCE, "acknowledged events")
 
 
 @hook.slow
@@ -140,10 +236,15 @@ class Move(unittest.TestCase):
     def owner(self, cluster, text):
         return postgres.Connection(url(cluster, self.site, self.site)).run(text)
 
+    def install_inbox(self):
+        self.owner("a", "DROP TABLE orders")
+        subprocess.run([hook.OPERATOR, "migrate", "--database", url("a", self.site, self.site)], check=True, stdout=subprocess.DEVNULL)
+        self.owner("a", stack.APPLICATION)
+
     def launch(self, *arguments, at=None):
         trap = [os.path.join(hook.TESTS, "tools/interrupt_at.py"), *at] if at else []
         process = subprocess.Popen([*PYTHON, *trap, PROGRAM, "--config", self.config, *arguments],
-                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
+                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True, env=stack.client_environment())
         self.addCleanup(process_tree.kill_sessions, {process.pid: (process_tree.status(process.pid) or [0])[-1]})
         return process
 
@@ -187,6 +288,7 @@ class Move(unittest.TestCase):
         self.assertEqual(sql(cluster, self.site, "SELECT pubname FROM pg_publication"), [])
         for server in SERVERS:
             self.assertEqual(sql(server, "postgres", "SELECT id FROM hookonce_cluster.moves; SELECT slot_name FROM pg_replication_slots;"
+                                 "SELECT rolname FROM pg_roles WHERE rolname ~ '^hookonce_move';"
                                  "SELECT subname FROM pg_subscription; SELECT datname FROM pg_database"
                                  " WHERE datname ~ '^hookonce_move_' OR datname ~ '^hookonce_moved_' AND datallowconn"), [])
 
@@ -309,9 +411,7 @@ class Move(unittest.TestCase):
         self.assert_settled_on("a")
 
     def test_everything_arrives(self):
-        self.owner("a", "DROP TABLE orders")
-        subprocess.run([hook.OPERATOR, "migrate", "--database", url("a", self.site, self.site)], check=True, stdout=subprocess.DEVNULL)
-        self.owner("a", stack.APPLICATION)
+        self.install_inbox()
         sql("a", self.site, UNUSUAL.replace("SITE", '"%s"' % self.site))
         bodies = (hook.event(event_id, "checkout.session.completed", {"id": "cs_1"}) for event_id in ("evt_1", "evt_2"))
         first, second = ((hook.signed(body), body) for body in bodies)
@@ -328,10 +428,8 @@ class Move(unittest.TestCase):
         self.assertEqual(sql("b", "postgres", "SELECT role FROM hookonce_cluster.logins WHERE role = 'analyst'"), [("analyst",)])
 
     def test_triggers_on_the_bindings_do_not_fire(self):
-        """They would run as the superuser. A row that one wrote on the source would be in the copy too."""
-        self.owner("a", "DROP TABLE orders")
-        subprocess.run([hook.OPERATOR, "migrate", "--database", url("a", self.site, self.site)], check=True, stdout=subprocess.DEVNULL)
-        self.owner("a", stack.APPLICATION)
+        """They would change the verified copy. A row that one wrote on the source would be in the copy too."""
+        self.install_inbox()
         self.owner("a", """
             CREATE FUNCTION "100%"(jsonb, jsonb) RETURNS void LANGUAGE sql AS '';
             INSERT INTO webhook_handlers VALUES ('stripe', 'invoice.paid', '"100%"(jsonb,jsonb)');
@@ -343,6 +441,112 @@ class Move(unittest.TestCase):
         self.assertEqual(self.owner("b", "SELECT who FROM audit"), [])
         moved = self.owner("b", "SELECT * FROM webhook_handlers")
         self.assertCountEqual(moved, self.owner("b", "UPDATE webhook_handlers SET handler = handler RETURNING *"))
+
+    def start_noting(self):
+        """Returns a function that lists what noted() has logged on a cluster since now."""
+        offsets = {cluster: len(log_of(cluster)) for cluster in SERVERS}
+        return lambda cluster: set(re.findall(r"LOG:  noted\|(.*)\|(.*)\|(.*)\|(.*)", log_of(cluster)[offsets[cluster]:]))
+
+    def test_sites_code_never_runs_as_a_superuser(self):
+        """orders is replicated, and visits, which has no key, is restored from a dump."""
+        self.install_inbox()
+        self.owner("a", ";".join([NOTED, "CREATE TABLE visits (id bigint); INSERT INTO visits VALUES (1)", WATCH.format("orders"), WATCH.format("visits"),
+                                  "ALTER TABLE webhook_handlers ADD CHECK (noted('binding', length(handler)) > 0)"]))
+        sql("a", self.site, "CREATE EVENT TRIGGER noting ON ddl_command_start EXECUTE FUNCTION noting_ddl()")
+        notes, provider = self.start_noting(), Provider(self.site)
+        try:
+            provider.wait_for_more()
+            mover = self.stopped_at("pause the site")
+            provider.wait_for_more()
+            self.resume(mover, 0)
+            provider.wait_for_more()
+        finally:
+            provider.stop.set()
+            provider.join()
+        self.assertCountEqual([event_id for event_id, in self.owner("b", "SELECT event_id FROM orders")], provider.acknowledged)
+        self.assert_settled_on("b")
+        self.assertEqual([note for note in notes("a") | notes("b") if note[-1] != "f"], [])
+        by_the_move = {cluster: {place for place, _, login, _ in notes(cluster) if login.startswith("hookonce_move_")} for cluster in SERVERS}
+        self.assertIn("index predicate", by_the_move["a"])
+        self.assertLessEqual(RUN_BY_A_MOVE | {"binding"}, by_the_move["b"])
+        self.assertIn(("default", self.site, self.site, "f"), notes("b"))
+
+    def test_owners_and_privileges_arrive(self):
+        sql("a", self.site, OWNERS.replace("SITE", self.site))
+        before = dump("a", self.site)
+        self.succeed("move", self.site, "--to", "b")
+        self.assertEqual(dump("b", self.site), before)
+        self.assert_settled_on("b")
+
+    def test_inbox_that_belongs_to_the_superuser(self):
+        self.owner("a", "DROP TABLE orders")
+        subprocess.run([hook.OPERATOR, "migrate", "--database", url("a", self.site)], check=True, stdout=subprocess.DEVNULL)
+        sql("a", self.site, stack.APPLICATION + '; ALTER TABLE orders OWNER TO "{0}"; ALTER FUNCTION place_order OWNER TO "{0}"'.format(self.site))
+        body = hook.event("evt_1", "checkout.session.completed", {"id": "cs_1"})
+        on_a, on_b = (hook.environment(DATABASE_URL=url(cluster, self.site), STRIPE_WEBHOOK_SECRET=hook.SECRET) for cluster in "ab")
+        self.assertEqual(hook.cgi(on_a, hook.signed(body), body).word, "processed")
+        self.succeed("move", self.site, "--to", "b")
+        self.assertEqual(hook.cgi(on_b, hook.signed(body), body).word, "duplicate")
+        self.assert_settled_on("b")
+
+    def test_site_that_needs_a_superuser_to_run_its_code_is_refused(self):
+        self.owner("a", NOTED)
+        for obstacle, undo, message in (
+                ("CREATE TABLE hosts (id int CHECK (noted('constraint', id) > 0)); INSERT INTO hosts VALUES (1)", "DROP TABLE hosts",
+                 "constraint hosts_id_check on table public.hosts belongs to the superuser postgres, but uses function public.noted(text,bigint)"),
+                ("CREATE MATERIALIZED VIEW report AS SELECT count(*) FROM orders", "DROP MATERIALIZED VIEW report", "but uses table public.orders"),
+                ("ALTER FUNCTION noted LEAKPROOF", "ALTER FUNCTION noted NOT LEAKPROOF", "only a superuser can create the function public.noted"),
+                ("CREATE EVENT TRIGGER noting ON ddl_command_start EXECUTE FUNCTION noting_ddl(); ALTER EVENT TRIGGER noting ENABLE ALWAYS",
+                 "DROP EVENT TRIGGER noting", "run ALTER EVENT TRIGGER noting ENABLE")):
+            with self.subTest(obstacle):
+                sql("a", self.site, obstacle)
+                notes = self.start_noting()
+                self.fail_with(message, "move", self.site, "--to", "b")
+                self.assertEqual(notes("a") | notes("b"), set())
+                self.assert_settled_on("a")
+                sql("a", self.site, undo)
+        secret, = sql("a", "postgres", "SELECT rolpassword FROM pg_authid WHERE rolname = '%s'" % self.site)[0]
+        sql("b", "postgres", "CREATE ROLE \"%s\" SUPERUSER PASSWORD '%s'" % (self.site, secret))
+        self.fail_with("has a superuser's rights on the target only", "move", self.site, "--to", "b")
+
+    def test_temporary_role_cannot_redirect_the_subscription(self):
+        """Before PostgreSQL 16, its owner could otherwise connect as the server's own user."""
+        mover = self.stopped_at("pause the site")
+        name, = sql("a", "postgres", "SELECT id FROM hookonce_cluster.moves")[0]
+        with self.assertRaisesRegex(postgres.Refused, "insufficient_privilege"):
+            postgres.Connection(url("b", name, name)).run("ALTER SUBSCRIPTION %s CONNECTION '%s'" % (name, url("a", self.site)))
+        self.resume(mover, 0)
+
+    def test_grant_in_another_database_does_not_keep_the_temporary_role(self):
+        mover = self.stopped_at("pause the site")
+        name, = sql("a", "postgres", "SELECT id FROM hookonce_cluster.moves")[0]
+        sql("a", "template1", "GRANT USAGE ON SCHEMA public TO " + name)
+        self.resume(mover, 0)
+        self.assert_settled_on("b")
+
+    def test_temporary_role_that_cannot_be_dropped_cannot_log_in(self):
+        mover = self.stopped_at("pause the site")
+        name, = sql("a", "postgres", "SELECT id FROM hookonce_cluster.moves")[0]
+        self.addCleanup(sql, "a", "postgres", "DROP ROLE " + name)
+        sql("a", "postgres", "CREATE DATABASE closed")
+        self.addCleanup(sql, "a", "postgres", "DROP DATABASE closed WITH (FORCE)")
+        sql("a", "closed", "GRANT USAGE ON SCHEMA public TO " + name)
+        sql("a", "postgres", "ALTER DATABASE closed ALLOW_CONNECTIONS false")
+        self.assertIn("can no longer log in, but remains", self.resume(mover, 0))
+        self.assertEqual(sql("a", "postgres", "SELECT rolcanlogin, rolpassword FROM pg_authid WHERE rolname = '%s'" % name), [("f", "")])
+
+    def test_temporary_role_is_not_admitted(self):
+        with rejecting_all_but("b", "postgres"):
+            self.fail_with("pg_hba.conf must admit it", "move", self.site, "--to", "b")
+        self.assert_settled_on("a")
+        self.succeed("move", self.site, "--to", "b")
+
+    def test_site_at_its_connection_limit(self):
+        sql("a", "postgres", 'ALTER DATABASE "%s" CONNECTION LIMIT 1' % self.site)
+        with self.writing():
+            self.succeed("move", self.site, "--to", "b")
+            self.assertEqual(sql("b", "postgres", "SELECT datconnlimit FROM pg_database WHERE datname = '%s'" % self.site), [("1",)])
+            sql("b", "postgres", 'ALTER DATABASE "%s" CONNECTION LIMIT -1' % self.site)
 
     def test_bad_input(self):
         self.fail_with("is on no cluster", "move", "x'; --", "--to", "b")

@@ -43,6 +43,11 @@ INSERT INTO webhook_handlers (provider, event_type, handler) VALUES ('stripe', '
 EFFECTS = "SELECT event_id FROM orders UNION ALL SELECT event_id FROM ledger_entries"
 
 
+def client_environment():
+    """pg_dump must not be older than the server."""
+    return {**os.environ, "PATH": os.pathsep.join(filter(None, (os.environ.get("PGBIN"), os.environ["PATH"])))}
+
+
 def install_packages():
     subprocess.run([os.path.join(hook.TESTS, "packages.sh"), *PACKAGES], check=True)
 
