@@ -8,6 +8,8 @@
 #include <stddef.h>
 
 #define USER_NAME_MAX 64
+/* The StateDirectory of the shipped systemd units, which the init script uses too. */
+#define SERVICES_STATE "/var/lib/hookonce"
 /* Of the responder, if it runs as a service. */
 #define SERVICES_SOCKET "/run/hookonce/hookonce.sock"
 
@@ -21,8 +23,9 @@ bool user_of_file(const char *path, char name[USER_NAME_MAX]) MUST_CHECK;
 /* Switches to the user permanently, with groups and home directory. Returns false if the user is
  * unknown, or without the privilege. */
 bool user_become(const char *name) MUST_CHECK;
-/* For root: returns whether the user exists, and can read the file. */
+/* For root: returns whether the user exists, and can read the file or enter the directory. */
 bool user_can_read(const char *name, const char *path) MUST_CHECK;
+bool user_can_enter(const char *name, const char *directory) MUST_CHECK;
 /* Returns the home directory that the password database gives for the user of this process,
  * whatever HOME says; NULL if there is none. The text lasts until the process switches users. */
 const char *user_home(void);

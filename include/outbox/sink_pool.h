@@ -8,6 +8,7 @@
 
 #include "common/compiler.h"
 #include "common/status.h"
+#include "common/user.h"
 #include "conf/conf.h"
 #include "outbox/forward_key.h"
 #include "outbox/sdk_report.h"
@@ -19,7 +20,7 @@
 #define SINK_DESTINATION_MAX 256
 
 /* The home of the service's user, where the commands of exec sinks keep their caches and keys. */
-#define SINK_SERVICE_HOME "/var/lib/hookonce/home"
+#define SINK_SERVICE_HOME SERVICES_STATE "/home"
 
 struct sink_pool;
 

@@ -20,8 +20,7 @@ bool user_of_services(char name[USER_NAME_MAX])
 {
     struct stat st;
 
-    return stat("/var/lib/hookonce", &st) == 0 && st.st_uid != 0 &&
-           copy_name(getpwuid(st.st_uid), name);
+    return stat(SERVICES_STATE, &st) == 0 && st.st_uid != 0 && copy_name(getpwuid(st.st_uid), name);
 }
 
 static bool user_by_owner(const struct stat *st, char name[USER_NAME_MAX])
@@ -58,14 +57,25 @@ bool user_become(const char *name)
            setuid(user->pw_uid) == 0;
 }
 
-bool user_can_read(const char *name, const char *path)
+/* mode: as for access(2). A child process makes the test, because it changes its user for good. */
+static bool can_access(const char *name, const char *path, int mode)
 {
     const pid_t pid = fork();
     int code;
 
     if (pid == 0)
-        _exit(user_become(name) && access(path, R_OK) == 0 ? 0 : 1);
+        _exit(user_become(name) && access(path, mode) == 0 ? 0 : 1);
     return pid > 0 && waitpid(pid, &code, 0) == pid && WIFEXITED(code) && WEXITSTATUS(code) == 0;
+}
+
+bool user_can_read(const char *name, const char *path)
+{
+    return can_access(name, path, R_OK);
+}
+
+bool user_can_enter(const char *name, const char *directory)
+{
+    return can_access(name, directory, X_OK);
 }
 
 const char *user_home(void)

@@ -1,5 +1,6 @@
 /* Completes and validates the section [alerts], and resolves its URLs. */
 #include "common/digest.h"
+#include "common/user.h"
 #include "conf_keys.h"
 
 #include <inttypes.h>
@@ -68,12 +69,12 @@ static const char *default_state(struct conf *conf)
     if (source[0] != '/' && realpath(source, real) != NULL)
         source = real;
     if (strcmp(source, "/etc/hookonce.conf") == 0)
-        return "/var/lib/hookonce/alerts";
+        return SERVICES_STATE "/alerts";
     dot = strrchr(source, '.');
     if (dot == NULL || strcmp(dot, ".conf") != 0)
         dot = source + strlen(source);
     if (strncmp(source, "/etc/", strlen("/etc/")) == 0)
-        snprintf(path, sizeof(path), "/var/lib/hookonce/alerts-%016" PRIx64, digest_quick(source));
+        snprintf(path, sizeof(path), SERVICES_STATE "/alerts-%016" PRIx64, digest_quick(source));
     else
         snprintf(path, sizeof(path), "%.*s.alerts", (int)(dot - source), source);
     return conf_keep(conf, path);

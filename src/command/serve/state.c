@@ -14,7 +14,6 @@
 #include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define ELSEWHERE "set XDG_STATE_HOME to another directory"
@@ -90,17 +89,9 @@ static enum status make_directory(struct state *state)
 
 static enum status grant_access(const struct state *state)
 {
-    pid_t pid;
-    int code;
-
     if (!set_access(state, state->directory, 0700))
         return fail_on(state->directory);
-    if (state->user[0] == '\0')
-        return ST_OK;
-    pid = fork();
-    if (pid == 0)
-        _exit(user_become(state->user) && access(state->directory, X_OK) == 0 ? 0 : 1);
-    if (pid > 0 && waitpid(pid, &code, 0) == pid && code == 0)
+    if (state->user[0] == '\0' || user_can_enter(state->user, state->directory))
         return ST_OK;
     return cmd_fail(ST_IO, "the servers run as the user %s, who cannot enter %s: " ELSEWHERE,
                     state->user, state->directory);

@@ -95,12 +95,12 @@ enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool 
     return setup_use_endpoint(s, e);
 }
 
-/* Returns $STATE_DIRECTORY, or else the StateDirectory of the shipped systemd units. */
+/* Returns $STATE_DIRECTORY, or else the services' directory. */
 static const char *state_dir(void)
 {
     const char *named = getenv("STATE_DIRECTORY");
 
-    return named != NULL && named[0] == '/' ? named : "/var/lib/hookonce";
+    return named != NULL && named[0] == '/' ? named : SERVICES_STATE;
 }
 
 /* Each configuration gets its own spool, because replay stores into that file's database. */
