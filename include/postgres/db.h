@@ -89,6 +89,8 @@ void db_require_inbox(struct db *db, bool required);
  * with ST_DB_SCHEMA if there is no inbox. Only callers that create, migrate or diagnose the schema
  * turn it off, and they may then assume nothing about the tables. Returns the previous setting. */
 bool db_require_schema(struct db *db, bool required);
+/* For a session that only creates roles and databases, and so stores no event. */
+void db_allow_any_encoding(struct db *db);
 /* For work that a responder's session does beside receiving. Fails with ST_DB_SCHEMA_OLD if the
  * version is below DB_SCHEMA_OLDEST. No transaction may be open. */
 enum status db_require_current_schema(struct db *db) MUST_CHECK;
@@ -230,6 +232,7 @@ bool db_failed_with(const struct db *db, const char *sqlstate) MUST_CHECK;
 #define SQLSTATE_DISK_FULL    "53100" /* its status is ST_DB_DOWN */
 #define SQLSTATE_LOCK_TIMEOUT "55P03" /* a wait beyond lock_ms */
 
+#define DB_CREATE_UTF8      "createdb -E UTF8 --locale C.UTF-8 -T template0 NAME"
 #define DB_DISK_FULL        "the database's disk is full"
 #define DB_DISK_FULL_ADVICE "enlarge the database's disk or free space on it; purge cannot do that"
 

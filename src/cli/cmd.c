@@ -228,6 +228,9 @@ enum status cmd_db_fail(struct db *db, enum status status)
                         error);
     if (db_failed_with(db, SQLSTATE_NO_TABLE) && (rows = find_other_inbox(db)) != NULL)
         return report_elsewhere(db, rows, status, "");
+    if (status == ST_DB_CHARSET)
+        return cmd_fail(status, "%s: use another database%s", error,
+                        ADVICE(", such as one from " DB_CREATE_UTF8, ""));
     if (status == ST_DB_SCHEMA_OLD) /* the session's error only repeats this */
         return cmd_fail(status, "%s: version %d or later is required", status_text(status),
                         DB_SCHEMA_OLDEST);

@@ -358,12 +358,17 @@ static enum status connect_wait(struct db *db)
     return ST_OK;
 }
 
+void db_allow_any_encoding(struct db *db)
+{
+    db->any_encoding = true;
+}
+
 /* Rejects any encoding but UTF8: an event may hold any character. */
 static enum status check_encoding(struct db *db)
 {
     const char *encoding = db->pq->PQparameterStatus(db->conn, "server_encoding");
 
-    if (encoding != NULL && strcmp(encoding, "UTF8") == 0)
+    if (db->any_encoding || (encoding != NULL && strcmp(encoding, "UTF8") == 0))
         return ST_OK;
     sqlstate_describe(&db->failure, NULL, "the database's encoding is %s, not UTF8",
                       encoding == NULL ? "unknown" : encoding);

@@ -68,6 +68,7 @@ struct db {
     const struct pq *pq; /* NULL until the first connection */
     PGconn *conn;        /* NULL: no session */
     bool busy;           /* the backend may be running what was sent */
+    bool any_encoding;   /* see db_allow_any_encoding */
     PGconn *abandoned;   /* was closed while busy: see db_abandon.h */
     int64_t marker;      /* random key of the advisory lock that the session's transactions hold */
     bool unreplicated;   /* the server stopped waiting for the synchronous standby */

@@ -36,8 +36,7 @@ static const char *connection_advice(enum status failure, const char *sqlstate)
                 "create the database, or correct its name")},
         {SQLSTATE_DISK_FULL, ST_OK, DB_DISK_FULL_ADVICE},
         {NULL, ST_DB_CHARSET,
-         ADVICE("create a UTF8 database: createdb -E UTF8 -T template0 NAME",
-                "create a UTF8 database")},
+         ADVICE("create a UTF8 database: " DB_CREATE_UTF8, "create a UTF8 database")},
         {NULL, ST_DB_OLD, "upgrade the server"},
     };
 

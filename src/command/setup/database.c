@@ -5,6 +5,7 @@
 #include "admin/schema.h"
 #include "cli/cmd.h"
 #include "cli/migrate.h"
+#include "command/setup/database.sql.h"
 #include "common/clock.h"
 #include "postgres/db_place.h"
 #include "service.h"
@@ -27,8 +28,12 @@ static enum status connect_to(struct db *db)
     return db_ready(db);
 }
 
-/* Opens a session. Reports failures unless quiet. */
-static enum status open_url(const char *url, const char *schema, struct db **db, bool quiet)
+enum {
+    OPEN_QUIET = 1,       /* a failure is not reported */
+    OPEN_ANY_ENCODING = 2 /* for the database postgres, which has the cluster's default */
+};
+
+static enum status open_url(const char *url, const char *schema, struct db **db, unsigned flags)
 {
     enum status status = ST_NOMEM;
 
@@ -37,10 +42,12 @@ static enum status open_url(const char *url, const char *schema, struct db **db,
         return cmd_fail(status, "out of memory");
     db_set_schema(*db, schema);
     db_require_schema(*db, false);
+    if (flags & OPEN_ANY_ENCODING)
+        db_allow_any_encoding(*db);
     status = connect_to(*db);
     if (status == ST_OK)
         return ST_OK;
-    if (!quiet)
+    if (!(flags & OPEN_QUIET))
         (void)cmd_db_fail(*db, status);
     db_free(*db);
     *db = NULL;
@@ -48,7 +55,7 @@ static enum status open_url(const char *url, const char *schema, struct db **db,
 }
 
 static enum status open_place(const struct db_place *place, const char *schema, struct db **db,
-                              bool quiet)
+                              unsigned flags)
 {
     struct buf url;
     enum status status;
@@ -57,22 +64,19 @@ static enum status open_place(const struct db_place *place, const char *schema, 
     buf_init(&url, 8 * DB_PLACE_MAX);
     db_place_write(place, &url);
     status = buf_failed(&url) ? cmd_fail(ST_NOMEM, "out of memory")
-                              : open_url(url.data, schema, db, quiet);
+                              : open_url(url.data, schema, db, flags);
     buf_release(&url);
     return status;
 }
 
 /* Creates a role or a database. The query sql returns the CREATE statement, or no row if the object
  * exists. */
-static enum status make(const struct setup *s, struct db *db, const char *sql, const char *what,
-                        const char *name)
+static enum status make(const struct setup *s, struct db *db, const char *sql,
+                        const struct db_params *params, const char *what, const char *name)
 {
-    struct db_params params = {0};
     struct db_rows *rows;
-    enum status status;
+    enum status status = db_query(db, sql, params, &rows);
 
-    db_text(&params, name);
-    status = db_query(db, sql, &params, &rows);
     if (status != ST_OK)
         return cmd_db_fail(db, status);
     if (db_rows_count(rows) == 0)
@@ -86,12 +90,6 @@ static enum status make(const struct setup *s, struct db *db, const char *sql, c
     db_rows_free(rows);
     return status;
 }
-
-static const char role_sql[] = "SELECT format('CREATE ROLE %I LOGIN', $1)\n"
-                               " WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = $1)";
-static const char database_sql[] =
-    "SELECT format('CREATE DATABASE %I ENCODING ''UTF8'' TEMPLATE template0', $1)\n"
-    " WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = $1)";
 
 /* Whether a role receives, operates and purges. An operator also receives. */
 static const char held_sets_sql[] =
@@ -176,17 +174,18 @@ static enum status make_all(const struct setup *s, const struct db_place *wanted
 
     snprintf(place.user, sizeof(place.user), ADMIN);
     snprintf(place.dbname, sizeof(place.dbname), "postgres");
-    status = open_place(&place, NULL, &db, false);
+    status = open_place(&place, NULL, &db, OPEN_ANY_ENCODING);
     if (status != ST_OK)
         return status;
-    status = make(s, db, role_sql, "role", wanted->user);
+    status = make(s, db, SQL(create_role, .name = TEXT(wanted->user)), "role", wanted->user);
     if (status == ST_OK)
-        status = make(s, db, database_sql, "database", wanted->dbname);
+        status = make(s, db, SQL(create_database, .name = TEXT(wanted->dbname)), "database",
+                      wanted->dbname);
     db_free(db);
     if (status != ST_OK)
         return status;
     snprintf(place.dbname, sizeof(place.dbname), "%s", wanted->dbname);
-    status = open_place(&place, schema, &db, s->dry);
+    status = open_place(&place, schema, &db, s->dry ? OPEN_QUIET : 0);
     if (status != ST_OK && s->dry) { /* a dry run has not created the database */
         setup_created(s, "its tables, and the privileges of the role %s", wanted->user);
         return ST_OK;
@@ -338,7 +337,7 @@ bool setup_has_dispatcher(const struct setup *s, const struct conf *conf)
     int64_t count = 0;
     struct db *db;
 
-    if (open_url(database_url(s, conf), conf->schema, &db, true) != ST_OK ||
+    if (open_url(database_url(s, conf), conf->schema, &db, OPEN_QUIET) != ST_OK ||
         db_count(db, dispatchers_sql, NULL, &count) != ST_OK)
         count = 0;
     db_free(db);
@@ -362,7 +361,7 @@ enum status setup_database(const struct setup *s, const struct conf *conf,
                         "invalid connection string: use postgresql://USER:PASSWORD@HOST/NAME");
     if (s->root && is_socket(&place))
         return make_as_admin(s, &place, schema, chosen);
-    status = open_url(url, schema, &db, false);
+    status = open_url(url, schema, &db, 0);
     if (status != ST_OK)
         return status;
     if (conf == NULL)
