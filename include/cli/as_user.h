@@ -3,6 +3,8 @@
 #ifndef HOOKONCE_AS_USER_H
 #define HOOKONCE_AS_USER_H
 
+#include <stdbool.h>
+
 /* Keeps the program's arguments for as_user_again. */
 void as_user_init(char **argv);
 
@@ -15,7 +17,11 @@ void as_user_config(const char *path);
 void as_user_again(void);
 
 /* Warns root if the services cannot read /etc/hookonce.conf because it has lost their group, as a
- * copy of it does. */
-void as_user_check_group(void);
+ * copy of it does. Returns whether it has warned. */
+bool as_user_check_group(void);
+
+/* Call when the database has rejected the role root. Says so if the command runs as root only
+ * because the configuration belongs to root, unless as_user_check_group has the fix. */
+void as_user_explain_denial(void);
 
 #endif

@@ -8,6 +8,7 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static char **arguments;
@@ -43,7 +44,7 @@ static const struct group *find_missing_group(const char *path)
     return user != NULL ? getgrgid(user->pw_gid) : NULL;
 }
 
-void as_user_check_group(void)
+bool as_user_check_group(void)
 {
     char found[CONF_PATH_MAX];
     const char *path = conf_choose(config, found);
@@ -53,6 +54,23 @@ void as_user_check_group(void)
         cmd_warn("warning: %s lacks the services' group. Run sudo chgrp %s %s && sudo chmod 640 "
                  "%s, and then sudo hookonce config, which checks the secrets' files",
                  path, group->gr_name, path, path);
+    return group != NULL;
+}
+
+/* The user cannot be known, so the advice takes away nobody's access. */
+void as_user_explain_denial(void)
+{
+    char found[CONF_PATH_MAX], name[USER_NAME_MAX];
+    const char *path = conf_choose(config, found);
+    struct stat st;
+
+    if (arguments == NULL || geteuid() != 0 || stat(path, &st) != 0 || !S_ISREG(st.st_mode) ||
+        st.st_uid != 0 || user_of_file(path, name) || find_missing_group(path) != NULL)
+        return;
+    cmd_warn("%s belongs to root, so the command cannot tell which user has the database role. Run "
+             "it with sudo -u USER, usually hookonce, or give the file that user's group: sudo "
+             "chgrp USER %s && sudo chmod g+r %s",
+             path, path, path);
 }
 
 void as_user_again(void)

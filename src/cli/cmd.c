@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { FILE_MAX = 64 << 20, FILE_STEP = 65536 };
@@ -127,9 +128,12 @@ bool cmd_needs_sudo(const char *path)
 
 enum status cmd_conf_fail(enum status status, const char *path, const char *error)
 {
+    struct stat st;
+
     (void)cmd_fail(status, "%s", error);
     if (cmd_needs_sudo(path))
-        cmd_warn("or run the command with sudo");
+        cmd_warn("or run the command with sudo%s",
+                 stat(path, &st) == 0 && st.st_uid == 0 ? ": the file belongs to root" : "");
     return status;
 }
 
@@ -211,8 +215,10 @@ enum status cmd_db_fail(struct db *db, enum status status)
     struct db_rows *rows;
 
     snprintf(error, sizeof(error), "%s", db_error(db));
-    if (status == ST_DB_DENIED && db_denied_root(db))
+    if (status == ST_DB_DENIED && db_denied_root(db)) {
         as_user_again();
+        as_user_explain_denial();
+    }
     if (db_failed_with(db, SQLSTATE_NO_PRIVILEGE))
         return cmd_fail(
             status,

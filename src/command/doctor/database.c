@@ -3,6 +3,7 @@
 
 #include "admin/diagnostics.h"
 #include "admin/privileges.h"
+#include "cli/as_user.h"
 #include "common/audience.h"
 #include "common/clock.h"
 #include "conf/session.h"
@@ -109,6 +110,8 @@ struct db *doctor_db(struct doctor *d, const struct conf *conf)
         db_until(db, clock_ms() + TIMEOUT_SECONDS * 1000);
         status = db_ready(db);
     }
+    if (status == ST_DB_DENIED && db_denied_root(db))
+        as_user_explain_denial();
     if (status != ST_OK)
         health_fail(&d->health, d->plain_conf, status, db == NULL ? "" : db_failure(db)->sqlstate,
                     db == NULL ? "" : db_error(db));
