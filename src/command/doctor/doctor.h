@@ -26,7 +26,6 @@ struct doctor {
     struct vhosts hosts;     /* from doctor_find_hosts; the caller releases them */
     bool uses_socket;        /* their server is connected as setup does it */
     bool has_cron;           /* cron runs, and has setup's jobs */
-    bool checks_passwords;   /* the dashboard reads the password file, as the services' user */
 };
 
 /* Prints one check's result. Removes control characters, because the text may be untrusted. */
@@ -57,9 +56,9 @@ void doctor_inbox(struct doctor *d, struct db *db, const struct conf *conf);
  * only root can query a systemd that has no D-Bus. */
 void doctor_services(struct doctor *d, const char *path);
 
-/* Check the dashboard's login: the first before dropping root, and the second afterwards. */
-void doctor_login(struct doctor *d, const char *path);
-void doctor_password_file(struct doctor *d);
+/* Checks the dashboard's login. user: whom the dashboard runs as; NULL: unknown. Call it after
+ * doctor_find_hosts, and before dropping root. */
+void doctor_login(struct doctor *d, const char *path, const char *user);
 
 /* Lists the virtual hosts of the configuration's web server. Call it before dropping root. */
 void doctor_find_hosts(struct doctor *d, const char *path);

@@ -13,21 +13,23 @@ static const struct cmd_option options[] = {
     {0},
 };
 
+/* Returns the user whom the services run as, by --user or by the configuration; NULL: unknown. */
+static const char *find_user(const struct command *c, const char *path, char found[USER_NAME_MAX])
+{
+    if (c->value[USER] != NULL)
+        return c->value[USER];
+    return user_of_file(path, found) ? found : NULL;
+}
+
 /* Root can read files that the services cannot, which would hide errors. So doctor switches to the
  * services' user. */
-static enum status switch_user(struct doctor *d, const struct command *c, const char *path)
+static enum status switch_user(struct doctor *d, const char *path, const char *name)
 {
-    char found[USER_NAME_MAX];
-    const char *name = c->value[USER];
-
     if (cmd_needs_sudo(path))
         doctor_report(d, DOCTOR_NOTE, "configuration",
                       "you may not read %s: run the command with sudo", path);
     if (geteuid() != 0)
         return ST_OK;
-    as_user_check_group();
-    if (name == NULL && user_of_file(path, found))
-        name = found;
     if (name != NULL && !user_become(name))
         return cmd_fail(ST_USAGE, "user %s does not exist", name);
     if (name == NULL && path[0] != '\0')
@@ -42,20 +44,20 @@ static enum status switch_user(struct doctor *d, const struct command *c, const 
 static enum status run_checks(struct command *c)
 {
     struct doctor d = {.json = c->json};
-    char found[CONF_PATH_MAX];
-    const char *path = conf_choose(c->config, found);
+    char found[CONF_PATH_MAX], name[USER_NAME_MAX];
+    const char *path = conf_choose(c->config, found), *user = find_user(c, path, name);
+    const bool has_wrong_owner = as_user_check_group();
     struct conf *conf;
     struct db *db = NULL;
     bool url_checked;
 
     doctor_services(&d, path);
     doctor_find_hosts(&d, path);
-    doctor_login(&d, path);
-    if (switch_user(&d, c, path) != ST_OK) {
+    doctor_login(&d, path, has_wrong_owner ? NULL : user);
+    if (switch_user(&d, path, user) != ST_OK) {
         vhosts_release(&d.hosts);
         return ST_USAGE;
     }
-    doctor_password_file(&d);
     health_init(&d.health);
     conf = doctor_conf(&d, path);
     if (conf != NULL)

@@ -9,6 +9,7 @@
 
 #define WEB_RESPONDER_SOCKET SERVICES_SOCKET
 #define WEB_DASHBOARD_SOCKET "/run/hookonce/page.sock"
+#define WEB_DASHBOARD_PREFIX "/hookonce/dashboard"
 #define WEB_USERS            "/etc/hookonce.users" /* the dashboard's logins */
 #define WEB_GROUP            "www-data"            /* that the shipped units and scripts name */
 #define WEB_PATTERN          "@PATTERN@" /* in an edit: the quoted regular expression of the URLs */

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #define OWN_PREFIX       "/hookonce"
-#define DASHBOARD_PREFIX OWN_PREFIX "/dashboard"
+#define DASHBOARD_PREFIX WEB_DASHBOARD_PREFIX
 #define HEALTH_PATH      "/webhooks/healthz"
 
 #define RESPONDER_START "^(?:" OWN_PREFIX "/(?!dashboard(?:/|$)).*"

@@ -8,12 +8,13 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 enum { TIMEOUT_MS = 10000, BODY_MAX = 1 << 16 };
 
 struct reply {
     int code; /* 0: no response */
-    bool connected, from_responder;
+    bool connected, from_responder, redirects_to_tls;
     uint64_t digest; /* of the body */
 };
 
@@ -54,8 +55,11 @@ static struct reply request(const struct vhost *host, const char *path, enum vho
     call.url = url.data;
     if (web != NULL && !buf_failed(&url) && web_call(web, &call, &response) == ST_OK) {
         const char *body = response.body.len > 0 ? response.body.data : "";
+        const char *target = response.location + strspn(response.location, " \t");
 
         reply.code = response.code;
+        reply.redirects_to_tls =
+            response.code / 100 == 3 && strncasecmp(target, "https:", strlen("https:")) == 0;
         reply.digest = digest_quick(body);
         reply.from_responder =
             response.outcome[0] != '\0' || is_error(body, ST_METHOD) || is_error(body, ST_PATH);
@@ -91,6 +95,11 @@ bool vhost_passes(const struct vhost *host, const char *path, int *code)
         reply = request(host, path, VHOST_GET);
     *code = reply.code;
     return reply.from_responder;
+}
+
+bool vhost_redirects_to_tls(const struct vhost *host)
+{
+    return request(host, "/", VHOST_GET).redirects_to_tls;
 }
 
 const struct vhost *vhosts_passing(const struct vhosts *hosts, const char *path)

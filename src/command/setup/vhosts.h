@@ -40,6 +40,9 @@ bool vhost_passes(const struct vhost *host, const char *path, int *code) MUST_CH
 /* Returns the first host that does; NULL: none. */
 const struct vhost *vhosts_passing(const struct vhosts *hosts, const char *path) MUST_CHECK;
 
+/* Returns whether the host redirects its home page to an https URL. */
+bool vhost_redirects_to_tls(const struct vhost *host) MUST_CHECK;
+
 enum vhost_method { VHOST_GET, VHOST_POST /* with an empty body */ };
 
 /* Returns the first host with a route of its own on the path: one that responds to it differently

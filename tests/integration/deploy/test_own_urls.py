@@ -6,6 +6,7 @@ import shlex
 import subprocess
 import urllib.parse
 
+import guides
 import hook
 from debian_server import DebianServer
 
@@ -105,7 +106,39 @@ class OwnUrls:
         for line in re.findall("'(.*?)'", lines):
             self.web.run(shlex.join(["sed", "-i", "/%s/%s %s" % (word, "i" if where == "above" else "a", line), path]))
         self.assertEqual(statuses(), [200, 401])
-        self.assertRegex(self.web.run("chmod 600 /etc/hookonce.users; hookonce doctor", 1), "FAILED +dashboard +it cannot read its logins")
+
+    def test_doctor_judges_the_logins_as_their_readers(self):
+        """The dashboard runs as daemon here, so that its user differs from the web server's."""
+        login = self.start(self.set_up())
+        self.web.run("chgrp daemon /etc/hookonce.conf /etc/hookonce.*.secret; chown daemon /etc/hookonce.users\n"
+                     "spawn-fcgi -s /run/hookonce/new.sock -u daemon -U www-data -- $PWD/bin/hookonce-page.cgi; mv /run/hookonce/new.sock /run/hookonce/page.sock")
+
+        def opens():
+            self.web.restart()  # lighttpd remembers a login
+            return self.web.request("/hookonce/dashboard", "-u", login)[0] == 303  # needs no database
+
+        def verdict(user="root"):
+            said = self.web.run("setpriv --reuid %s --regid $(id -g %s) --clear-groups hookonce doctor" % (user, user), None)
+            return re.search(r"(?m)^(\w+) +dashboard +(.*)", said).groups()
+
+        self.assertEqual([opens(), *(verdict(user)[0] for user in ("root", "daemon", "nobody"))], [True, "ok", "ok", "note"])
+        for mistake, reader in ("chmod 600", self.server), ("chgrp daemon", self.server), ("chown root", "it"), ("chmod 604", self.server):
+            self.web.run(mistake + " /etc/hookonce.users")
+            result, text = verdict()
+            self.assertEqual((opens(), result, text.startswith(reader)), (False, "FAILED", True), (mistake, text))
+            self.web.run(text.split("logins: ")[1].replace("sudo ", ""))
+            self.assertEqual((opens(), verdict()[0]), (True, "ok"), mistake)
+
+    def test_doctor_notes_a_dashboard_in_clear_text(self):
+        self.start(self.set_up())
+        self.assertNotIn("clear text", self.web.run("hookonce doctor", None))
+        for sites, status in self.redirects:
+            self.web.write(self.sites_file, sites)
+            self.web.restart()
+            self.assertEqual([self.web.request(path)[0] for path in ("/", "/hookonce/dashboard/")], [301, status], sites)
+            said = self.web.run("hookonce doctor", None)
+            notes = re.findall(r"note +dashboard .* (\S+) asks for the password in clear text", said)
+            self.assertEqual(notes, ["http://shop.test:8080/hookonce/dashboard/"] if status == 401 else [], said)
 
     def test_new_installation(self):
         before = self.responses()
@@ -147,6 +180,17 @@ class Apache(OwnUrls, hook.Case):
             </Location>
         </VirtualHost>
     """
+
+    redirects = [("ServerName shop.test\n<VirtualHost *:8080>\nRedirect permanent / https://shop.test/\n</VirtualHost>\n", 401)]
+
+    def test_the_guide_s_line_requires_https(self):
+        self.start(self.set_up())
+        line, = re.findall(r"With Apache, add `(\w+)` above `Require`", guides.read("dashboard"))
+        self.web.write(self.sites_file, self.redirects[0][0])
+        self.web.run("a2enmod ssl; sed -i '/^ *Require/i %s' /etc/apache2/conf-available/hookonce-page.conf" % line)
+        self.web.restart()
+        self.assertEqual(self.web.request("/hookonce/dashboard/")[0], 403)
+        self.assertNotIn("clear text", self.web.run("hookonce doctor", None))
 
     def test_own_login_works_on_a_site_with_other_rules(self):
         login = self.start(self.set_up())
@@ -241,6 +285,9 @@ class Lighttpd(OwnUrls, hook.Case):
         }
     """
 
+    redirects = [("""$HTTP["host"] == "shop.test" { url.redirect = ( "%s" => "https://shop.test/" ) }\n""" % pattern, status)
+                 for pattern, status in (("^/$", 401), ("", 301))]
+
     def test_dashboard_gives_way(self):
         self.web.write("shop/hooks/log", "the site's log")
         said = self.set_up()
@@ -259,6 +306,9 @@ class Nginx(OwnUrls, hook.Case):
     """
     last_file = sites_file
     staging = "server { listen 8080; server_name staging.test; satisfy any; allow 127.0.0.1; deny all; include snippets/hookonce*.conf; }"
+
+    redirects = [("server { listen 8080; server_name shop.test; %s include snippets/hookonce*.conf; }" % rule, status)
+                 for rule, status in (("location / { return 301 https://shop.test/; }", 401), ("return 301 https://shop.test/;", 301))]
 
     def test_behind_a_redirect_to_https(self):
         self.web.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop.test -keyout key -out certificate")
