@@ -56,13 +56,17 @@ void setup_kept(const char *format, ...)
     va_end(args);
 }
 
+/* After su without a dash, the PATH lacks /usr/sbin. */
 enum status setup_run_program(const char *const *argv)
 {
+    char in_sbin[CONF_PATH_MAX];
     pid_t pid = fork();
     int code;
 
     if (pid == 0) {
         execvp(argv[0], (char *const *)argv);
+        snprintf(in_sbin, sizeof(in_sbin), "/usr/sbin/%s", argv[0]);
+        execv(in_sbin, (char *const *)argv);
         _exit(127);
     }
     return pid > 0 && waitpid(pid, &code, 0) == pid && WIFEXITED(code) && WEXITSTATUS(code) == 0
