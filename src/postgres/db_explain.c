@@ -76,6 +76,16 @@ static void explain_options(const char *reason, struct db_failure *failure)
         reason);
 }
 
+/* The roles that setup creates have no password. */
+static void explain_peer(const char *role, struct db_failure *failure)
+{
+    sqlstate_describe(failure, SQLSTATE_SETTINGS,
+                      "no password supplied: put \"local all %s peer\" first in pg_hba.conf and "
+                      "reload PostgreSQL, or, if the role has a password, add it to the connection "
+                      "string",
+                      role);
+}
+
 /* The server responds with 28000 when libpq has gone on without TLS, or without a certificate. Any
  * other SQLSTATE shows that the settings have served. */
 void db_explain(const struct db_refusal *refusal, struct db_failure *failure)
@@ -84,6 +94,8 @@ void db_explain(const struct db_refusal *refusal, struct db_failure *failure)
 
     if (options != NULL)
         explain_options(options, failure);
+    else if (refusal->peer_role[0] != '\0' && refusal->file_problem[0] == '\0')
+        explain_peer(refusal->peer_role, failure);
     else if (refusal->sqlstate[0] == '\0' || strcmp(refusal->sqlstate, "28000") == 0)
         explain_settings(refusal, failure);
 }

@@ -12,6 +12,7 @@ struct db_refusal {
     const char *sqlstate;     /* "": the server gave none */
     const char *file_problem; /* of struct db_files; "": none, or it cannot be the cause */
     const char *ca_file;
+    const char *peer_role; /* has no password, but could log in by peer authentication; else "" */
 };
 
 /* Replaces the failure's text by the cause and its remedy, if they are known. */

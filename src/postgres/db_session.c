@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/random.h"
+#include "common/user.h"
 #include "db_explain.h"
 #include "db_prepared.h"
 #include "db_string.h"
@@ -304,19 +305,32 @@ static int64_t new_marker(void)
     return (int64_t)(random_bits() & INT64_MAX);
 }
 
+/* Returns whether peer authentication would admit the role: it connects through a Unix socket, and
+ * has the name of this process's user. Root is meant to become the services' user instead. */
+static bool could_be_peer(const struct db *db, const char *role)
+{
+    const char *host = db->pq->PQhost(db->conn);
+    char user[USER_NAME_MAX];
+
+    return host != NULL && host[0] == '/' && role != NULL && geteuid() != 0 &&
+           strcmp(role, user_name(user)) == 0;
+}
+
 /* Keeps the reason why there is no session. Returns ST_DB_DENIED when the server was reached and
  * another try cannot help: a wrong or missing password, no such database. */
 static enum status refused(struct db *db)
 {
     const char *role = db->pq->PQuser(db->conn);
-    char message[4 * DB_ERROR_MAX], state[6];
+    char message[4 * DB_ERROR_MAX], state[6], peer_role[USER_NAME_MAX] = "";
     const struct db_refusal refusal = {message, state, db->silent ? "" : db->file_problem,
-                                       db->ca_file};
+                                       db->ca_file, peer_role};
     enum status status = ST_DB_DOWN;
 
     snprintf(message, sizeof(message), "%s", db->pq->PQerrorMessage(db->conn));
     db->lacks_password = db->pq->PQconnectionNeedsPassword(db->conn);
     db->as_root = role != NULL && strcmp(role, "root") == 0;
+    if (db->lacks_password && could_be_peer(db, role))
+        snprintf(peer_role, sizeof(peer_role), "%s", role);
     session_hang_up(db);
     if (sqlstate_take(message, state))
         status = sqlstate_classify(state);

@@ -29,6 +29,7 @@
     X(PQgetisnull)                                                                                 \
     X(PQgetResult)                                                                                 \
     X(PQgetvalue)                                                                                  \
+    X(PQhost)                                                                                      \
     X(PQisBusy)                                                                                    \
     X(PQntuples)                                                                                   \
     X(PQparameterStatus)                                                                           \

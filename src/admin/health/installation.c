@@ -26,7 +26,7 @@ static const char *connection_advice(enum status failure, const char *sqlstate)
         const char *advice;
     } table[] = {
         {SQLSTATE_SETTINGS, ST_OK,
-         "correct the database setting or its files: see \"Hosted databases\" in the database guide"},
+         "follow the error's advice, or see \"If the connection fails\" in the database guide"},
         {"28P01", ST_OK, "correct the password in the database setting"},
         {"28000", ST_OK,
          ADVICE("create the role with sudo hookonce setup, or correct it in the database setting",
