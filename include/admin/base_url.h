@@ -21,7 +21,12 @@ struct base_url_result {
     char detail[256];      /* what the latest failure was; it has no URL */
 };
 
-/* Tests every endpoint's URL now, for an operator, and records those that work. */
+enum { BASE_URL_UNTESTED = -1 };
+
+/* Tests an endpoint's URL now, for an operator, and records it if it works. Returns the response's
+ * status; 0: there was none; BASE_URL_UNTESTED: the URL must not be tested. */
+int base_url_prove_endpoint(const struct conf *conf, const struct conf_endpoint *e);
+/* Does that for every endpoint. */
 void base_url_prove(const struct conf *conf);
 /* Tests the recorded URLs, for at most five seconds. Those that it leaves out get a later turn. */
 void base_url_check_due(const struct conf *conf);

@@ -159,20 +159,25 @@ static void keep_result(const struct conf *conf, const struct base_url_result *r
     close(lock);
 }
 
+int base_url_prove_endpoint(const struct conf *conf, const struct conf_endpoint *e)
+{
+    struct base_url_result result = {0};
+    char url[URL_JOINED_MAX];
+
+    if (!write_url(conf, e, url))
+        return BASE_URL_UNTESTED;
+    snprintf(result.endpoint, sizeof(result.endpoint), "%s", e->name);
+    test_url(e, url, &result);
+    if (result.failing_since == 0)
+        keep_result(conf, &result);
+    return (int)result.status;
+}
+
 void base_url_prove(const struct conf *conf)
 {
     for (const struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
-        struct base_url_result result = {0};
-        char url[URL_JOINED_MAX];
-
-        if (!write_url(conf, e, url))
-            continue;
-        snprintf(result.endpoint, sizeof(result.endpoint), "%s", e->name);
-        test_url(e, url, &result);
-        if (result.status == 0) /* the other endpoints have the same server */
+        if (base_url_prove_endpoint(conf, e) == 0) /* the other endpoints have the same server */
             return;
-        if (result.failing_since == 0)
-            keep_result(conf, &result);
     }
 }
 

@@ -78,6 +78,6 @@ void refused_forwards_explain(const struct refused_forwards *refused, struct buf
         if (refused->withheld != NULL)
             explain_headers(sink, refused->withheld, out);
     }
-    buf_text(out, " A firewall, such as mod_security, may admit only the provider's addresses: "
-                  "have it admit this server's requests to the forward's URL too.");
+    buf_text(out, " The site's password, or a firewall such as mod_security, may keep hookonce "
+                  "out: have it admit this server's requests to the forward's URL.");
 }

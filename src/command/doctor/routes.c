@@ -17,6 +17,7 @@ struct survey {
     char passing[LIST_MAX], others[LIST_MAX]; /* lists of URLs, for a message */
     const char *forward;                      /* a host that was not asked, or NULL */
     bool restricted;                          /* a host may allow only the provider */
+    bool has_password;                        /* a host asks for a login */
     bool down;                                /* a host could not reach its backend */
 };
 
@@ -41,6 +42,7 @@ static void ask_host(const struct vhost *host, const char *path, struct survey *
     else if (code != 0)
         list_add(survey->others, host->url, code);
     survey->restricted = survey->restricted || code == 401 || code == 403;
+    survey->has_password = survey->has_password || code == 401;
     survey->down = survey->down || code > 501;
 }
 
@@ -74,12 +76,76 @@ static void check_route(struct doctor *d, const struct conf *conf, const struct 
     else if (survey.others[0] == '\0')
         doctor_report(d, DOCTOR_NOTE, "route", "%s is not checked: %s does not respond", path,
                       hosts->of[0].url);
+    else if (survey.has_password)
+        doctor_report(d, DOCTOR_NOTE, "route",
+                      "%s does not reach hookonce at %s. 401 asks for a password: unless the "
+                      "provider sends it, exempt this path from the site's login",
+                      path, survey.others);
     else
         doctor_report(
             d, exact && !survey.restricted ? DOCTOR_FAILED : DOCTOR_NOTE, "route",
             "the web server does not pass %s on to hookonce at %s. %s%sSee \"Which URLs hookonce takes\" in %s",
             path, survey.others, survey.down ? "Check that the responder runs. " : "",
             ADVICE(WEB_ROUTING_STEPS ". ", ""), installed_guide("deploy/servers.md", guide));
+}
+
+/* Returns the length of base_url without an endpoint's path at its end; 0 if it has none. */
+static int length_before_path(const struct conf *conf)
+{
+    char base[URL_JOINED_MAX], path[URL_JOINED_MAX];
+    const size_t len = strlen(url_join(conf->base_url, "", base));
+    const size_t own_len = strlen(route_url_path(base));
+
+    for (const struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
+        const size_t path_len = conf_has_path(e) ? strlen(url_join(e->path, "", path)) : 0;
+
+        if (path_len > 0 && path_len <= own_len && strcmp(base + len - path_len, path) == 0)
+            return (int)(len - path_len);
+    }
+    return 0;
+}
+
+/* The responder rejects a GET on any path, so only the POST's status shows a path that is wrong.
+ * Without a prefix in base_url, the responder may just be about to load a new endpoint. Returns
+ * whether there was something to report. */
+static bool report_wrong_path(struct doctor *d, const struct conf *conf, const struct vhost *base,
+                              const char *path)
+{
+    const int len = length_before_path(conf);
+    const bool has_prefix = strlen(route_url_path(conf->base_url)) > 1;
+    char url[URL_JOINED_MAX];
+    int code;
+
+    url_join(conf->base_url, path, url);
+    if (len > 0)
+        doctor_report(d, DOCTOR_FAILED, "route",
+                      "%s gets 404, because base_url includes an endpoint's path: write base_url = "
+                      "%.*s",
+                      url, len, conf->base_url);
+    else if (vhost_passes(base, path, &code))
+        doctor_report(d, has_prefix ? DOCTOR_FAILED : DOCTOR_NOTE, "route",
+                      "%s reaches hookonce, which has no endpoint there: check that base_url ends "
+                      "where the endpoint's path begins, and that the responder reads %s",
+                      url, conf->source);
+    else
+        return false;
+    return true;
+}
+
+static void check_base_url(struct doctor *d, const struct conf *conf)
+{
+    struct vhost base = {0};
+    int status = BASE_URL_UNTESTED;
+
+    snprintf(base.url, sizeof(base.url), "%s", conf->base_url);
+    for (const struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
+        if (e->wrong != NULL || !conf_has_path(e))
+            continue;
+        if (status != 0) /* a server that has not responded is not waited for again */
+            status = base_url_prove_endpoint(conf, e);
+        if (status != 404 || !report_wrong_path(d, conf, &base, e->path))
+            check_route(d, conf, &(struct vhosts){&base, 1}, e->path, true);
+    }
 }
 
 void doctor_find_hosts(struct doctor *d, const char *path)
@@ -93,16 +159,14 @@ void doctor_find_hosts(struct doctor *d, const char *path)
 
 void doctor_routes(struct doctor *d, const struct conf *conf)
 {
-    struct vhost base = {0};
-    const struct vhosts hosts = conf->base_url != NULL ? (struct vhosts){&base, 1} : d->hosts;
-
-    if (conf->base_url != NULL)
-        snprintf(base.url, sizeof(base.url), "%s", conf->base_url);
-    for (int i = 0; hosts.count > 0 && i < conf->count; i++) {
+    if (conf->base_url != NULL) {
+        check_base_url(d, conf);
+        return;
+    }
+    for (int i = 0; d->hosts.count > 0 && i < conf->count; i++) {
         const struct conf_endpoint *e = &conf->endpoints[i];
 
         if (e->wrong == NULL && conf_has_path(e))
-            check_route(d, conf, &hosts, e->path, conf->base_url != NULL || d->uses_socket);
+            check_route(d, conf, &d->hosts, e->path, d->uses_socket);
     }
-    base_url_prove(conf);
 }

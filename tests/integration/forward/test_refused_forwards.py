@@ -7,7 +7,7 @@ from forward_case import event
 from receiver import Route
 
 SECRET = "Check that the route has the same secret as in [endpoint billing]"
-FIREWALL = "A firewall, such as mod_security, may admit only the provider's addresses"
+FIREWALL = "The site's password, or a firewall such as mod_security, may keep hookonce out"
 
 
 class RefusedForwards(hook.Case):
@@ -37,7 +37,7 @@ class RefusedForwards(hook.Case):
         advice = self.advice_by_status(400, 401, 403, 406, 404, 500)
         self.assertEqual({advice[status] for status in (400, 401, 403, 406)}, {
             "the application refuses these forwards. If its response and its log do not say why, look at what can differ from the provider's own "
-            "request. %s. %s: have it admit this server's requests to the forward's URL too. Correct the cause; hookonce retries by itself, or you "
+            "request. %s. %s: have it admit this server's requests to the forward's URL. Correct the cause; hookonce retries by itself, or you "
             "can retry now" % (SECRET, FIREWALL)})
         self.assertEqual({advice[404], advice[500]}, {"fix the application; hookonce retries by itself, or you can retry now"})
 

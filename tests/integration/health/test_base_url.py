@@ -76,6 +76,19 @@ class BaseUrl(alert_case.Case):
         self.declare()
         self.assertEqual(self.tick(), ["resolved url_failing"])
 
+    def test_doctor_names_a_base_url_that_includes_a_path(self):
+        """The responder or the web server may give the 404."""
+        for self.response, slash in (None, ""), (404, "/"):
+            self.alerts(top="base_url = " + self.web.url + hook.PATH + slash)
+            self.assertRegex(self.hookonce("doctor", code=1).stdout, "FAILED +route .* write base_url = %s\n" % self.web.url)
+        self.response = None
+        self.alerts(top="base_url = %s/webhooks" % self.web.url)
+        self.assertRegex(self.hookonce("doctor", code=1).stdout, "FAILED +route .* reaches hookonce, which has no endpoint there")
+
+    def test_doctor_names_a_password_on_the_site(self):
+        self.response = 401
+        self.assertRegex(self.ok("doctor"), "note +route .*401 asks for a password.* exempt this path")
+
     def test_doctor_asks_for_the_key(self):
         self.assertNotIn("base_url =", self.ok("doctor", self.web.url + hook.PATH))
         self.alerts()
