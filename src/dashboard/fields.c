@@ -5,8 +5,15 @@
 #include "common/clock.h"
 #include "provider/form.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+
+#define DIGITS  "0123456789"
+#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+enum { FIRST_YEAR = 1970 }; /* a smaller number may be an offset, as in +0100 */
 
 /* Copies a text and a terminating NUL to *to, and advances *to. */
 static const char *copy(const struct form_text *text, char **to)
@@ -91,17 +98,47 @@ const char *fields_trim(struct fields *fields, const char *name)
     return end > start ? start : NULL;
 }
 
+static bool is_month(const char *word, size_t len)
+{
+    static const char *const months[] = {"january",   "february", "march",    "april",
+                                         "may",       "june",     "july",     "august",
+                                         "september", "october",  "november", "december"};
+
+    for (size_t i = 0; i < ARRAY_LEN(months); i++) {
+        if (len >= 3 && strncasecmp(word, months[i], len) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a time has a word that only PostgreSQL knows, and a date that it need not guess
+ * at, as it would at 01/02/03: "Dec 1 2026", or "2026-12-01 10:00 CET". */
+static bool has_name_and_clear_date(const char *text)
+{
+    bool has_month = false, has_year = false;
+
+    if (strspn(text, DIGITS) == 4)
+        return isalpha((unsigned char)text[strlen(text) - 1]) != 0;
+    for (const char *at = text; *at != '\0';) {
+        const size_t digits = strspn(at, DIGITS), letters = strspn(at, LETTERS);
+
+        has_year = has_year || (digits == 4 && atoi(at) >= FIRST_YEAR);
+        has_month = has_month || is_month(at, letters);
+        at += digits + letters > 0 ? digits + letters : 1;
+    }
+    return has_month && has_year;
+}
+
 enum status fields_time(struct db *db, const char *text, int64_t *time)
 {
     *time = 0;
     if (text == NULL)
         return ST_OK;
-    /* Only PostgreSQL reads a link's microseconds. It would also guess at a date such as 01/02/03.
-     */
-    if (strspn(text, "0123456789") == 4 && strstr(text, "+00") != NULL)
+    /* Only PostgreSQL reads a link's microseconds. */
+    if (strspn(text, DIGITS) == 4 && strstr(text, "+00") != NULL)
         return events_parse_time(db, text, time);
     if (!moment_read(text, clock_wall(), time))
-        return ST_DB_SQL;
+        return has_name_and_clear_date(text) ? events_parse_time(db, text, time) : ST_DB_SQL;
     *time = *time > 0 ? *time * EVENTS_SECOND : 1;
     return ST_OK;
 }

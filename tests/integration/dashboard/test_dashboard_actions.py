@@ -41,8 +41,15 @@ class Actions(ActionCase):
 
     def test_an_ambiguous_date_selects_nothing(self):
         self.dead_events("a")
-        self.assertIn("Invalid time", self.do(400, deed="skip-all", note="x", yes="1", since="01/02/03").texts)
+        for since in "01/02/03", "1/2/2003 10:00 CET", "1/2/2003 Europe/Mariehamn", "03 Feb 01 10:00 +0100", "Feb 30 2003":
+            self.assertIn("Invalid time", self.do(400, deed="skip-all", note="x", yes="1", since=since).texts, since)
         self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL"), 1)
+
+    def test_a_time_may_name_its_month_or_zone(self):
+        self.dead_events("evt_dated")
+        self.db.sql("UPDATE webhook_inbox SET received_at = '2020-12-01 09:30Z'")
+        for since, shown in ("Nov 29 2020", True), ("3 December 2020", False), ("2020-12-01 10:00 CET", True), ("Tue, 01 Dec 2020 10:00:00 GMT", False):
+            self.assertEqual("evt_dated" in self.page("/events?" + urllib.parse.urlencode({"since": since})).texts, shown, since)
 
     def test_fetching_for_a_route_needs_a_confirmation(self):
         api = Receiver(lambda r: (200, {}, b'{"data": [], "has_more": false}'))
