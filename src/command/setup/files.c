@@ -307,21 +307,32 @@ static void write_section(const struct setup *s, const char *secret, const char 
         buf_format(text, "rule = %s\n", s->rule);
 }
 
+/* The temporary file is gone when the user reads the error, so it names the configuration. */
+static enum status fail_in_trial(const struct setup *s, enum status status, const char *trial,
+                                 const char *error)
+{
+    const size_t len = strlen(trial);
+
+    if (strncmp(error, trial, len) == 0)
+        return cmd_fail(status, "%s%s", s->conf, error + len);
+    return cmd_fail(status, "%s", error);
+}
+
 /* Checks that the configuration has the endpoint as it was requested. */
 static enum status check_endpoint(const struct setup *s, const struct conf *conf)
 {
     const struct conf_endpoint *e = conf_endpoint(conf, s->name);
 
     if (e != NULL && e->wrong != NULL)
-        return cmd_fail(ST_CONF, "%s", e->wrong);
+        return fail_in_trial(s, ST_CONF, conf->source, e->wrong);
     if (e == NULL || e->path == NULL || strcmp(e->path, s->path) != 0)
         return cmd_fail(ST_CONF, "the path %s is not valid in a configuration file", s->path);
     return ST_OK;
 }
 
-/* Loads the text from a temporary file beside the configuration, as the programs would, so that an
- * invalid text never replaces the configuration. */
-static enum status validate(const struct setup *s, const struct buf *text)
+/* Loads the text from a private temporary file beside the configuration, as the programs would, so
+ * that an invalid text never replaces the configuration. */
+static enum status validate(const struct setup *s, const struct buf *text, bool *holds_secret)
 {
     /* An existing endpoint's env: secret may be set for the web server only. */
     const struct conf_lookup lookup = {.need = s->existing != NULL ? CONF_NO_SECRETS
@@ -331,21 +342,50 @@ static enum status validate(const struct setup *s, const struct buf *text)
     enum status status;
 
     snprintf(trial, sizeof(trial), "%s" SETUP_TEMPORARY, s->conf);
-    status = setup_write_conf(s, trial, text);
+    status = setup_write_secret(s, trial, s->conf, text);
     if (status != ST_OK)
         return status;
     status = conf_load(trial, &lookup, &conf, error);
     unlink(trial);
-    status = status == ST_OK ? check_endpoint(s, conf) : cmd_fail(status, "%s", error);
+    *holds_secret = status == ST_OK && conf->holds_secret;
+    status = status == ST_OK ? check_endpoint(s, conf) : fail_in_trial(s, status, trial, error);
     conf_free(conf);
+    return status;
+}
+
+/* Writes a world-readable configuration that gains a password. Only the endpoint's secret file
+ * shows which readers include the responder's user, and a guess could lock that user out. */
+static enum status make_private(const struct setup *s, const struct buf *text, uid_t owner)
+{
+    char secret[CONF_PATH_MAX];
+    struct stat st;
+    enum status status;
+
+    secret_path(s, secret);
+    if ((s->existing != NULL && !conf_reads_secret(s->existing, secret)) ||
+        stat(secret, &st) != 0 || st.st_uid != owner || (st.st_mode & S_IROTH) != 0)
+        return cmd_fail(ST_CONF,
+                        "%s is world-readable, so it cannot hold a password: give it the group "
+                        "that hookonce runs as and mode 640, and run setup again",
+                        s->conf);
+    status = setup_write_secret(s, s->conf, secret, text);
+    if (status == ST_OK)
+        setup_changed(s, "the readers of %s to those of %s, because it now holds a password",
+                      s->conf, secret);
     return status;
 }
 
 static enum status write_conf(const struct setup *s, const struct buf *text)
 {
-    enum status status = validate(s, text);
+    bool holds_secret = false;
+    enum status status = validate(s, text, &holds_secret);
+    struct stat st;
 
-    return status == ST_OK ? setup_write_conf(s, s->conf, text) : status;
+    if (status != ST_OK)
+        return status;
+    if (holds_secret && stat(s->conf, &st) == 0 && st.st_size > 0 && (st.st_mode & S_IROTH) != 0)
+        return make_private(s, text, st.st_uid);
+    return setup_write_conf(s, text);
 }
 
 /* Reads the existing configuration as UTF-8. The text is empty if there is none. */
@@ -598,7 +638,7 @@ static enum status add_global(const struct setup *s, const char *key, const char
 
         buf_add(&text, old.data, head);
         buf_format(&text, "%s = %s\n%s", key, value, old.data + head);
-        status = setup_write_conf(s, s->conf, &text);
+        status = setup_write_conf(s, &text);
     }
     buf_wipe(&old);
     buf_wipe(&text);

@@ -198,9 +198,8 @@ enum status setup_write(const struct setup *s, const char *path, const struct bu
 /* A new file is world-readable. */
 enum status setup_write_public(const struct setup *s, const char *path,
                                const struct buf *text) MUST_CHECK;
-/* Writes the configuration, or a copy with its readers. A new one is private to s->user. */
-enum status setup_write_conf(const struct setup *s, const char *path,
-                             const struct buf *text) MUST_CHECK;
+/* Writes the configuration, which keeps its readers. A new one is private to s->user. */
+enum status setup_write_conf(const struct setup *s, const struct buf *text) MUST_CHECK;
 /* The file gets the readers of model, or else of the configuration, but is never world-readable. */
 enum status setup_write_secret(const struct setup *s, const char *path, const char *model,
                                const struct buf *text) MUST_CHECK;

@@ -135,7 +135,7 @@ static enum status replace(const struct setup *s, const char *path, const struct
 
 /* A configuration without secrets may be world-readable. An empty one is about to get the
  * database's password. */
-enum status setup_write_conf(const struct setup *s, const char *path, const struct buf *text)
+enum status setup_write_conf(const struct setup *s, const struct buf *text)
 {
     struct readers readers;
     struct stat st;
@@ -143,7 +143,7 @@ enum status setup_write_conf(const struct setup *s, const char *path, const stru
     if (stat(s->conf, &st) != 0 || st.st_size == 0 || !readers_of(s->conf, &readers) ||
         excludes_services(s, &readers))
         choose_private_readers(s, &readers);
-    return replace(s, path, text, &readers);
+    return replace(s, s->conf, text, &readers);
 }
 
 enum status setup_write_secret(const struct setup *s, const char *path, const char *model,

@@ -257,6 +257,29 @@ class Setup(hook.Case):
         self.setup("--secret", "env:SECRET", "--provider", "github")
         self.assertEqual([self.readers("hookonce." + name)[2] for name in ("conf", "github.secret")], [0o644, 0o640])
 
+    def test_a_configuration_that_gains_a_password_becomes_private(self):
+        self.setup("--secret", "env:SECRET")
+        for options in ("--endpoint", "stripe"), ("--provider", "github", "--secret", "env:SECRET"):
+            subprocess.run(["sed", "-i", "s/ann:sesame@//", self.conf], check=True)
+            os.chown(self.conf, 0, 0)
+            os.chmod(self.conf, 0o644)
+            self.assertRegex(self.setup(*options, "--forward", "http://ann:sesame@127.0.0.1:1/"), "changed +the readers of " + self.conf)
+            self.assertEqual(self.readers("hookonce.conf"), self.readers("hookonce.stripe.secret"))
+        self.deliver(PAYMENT, "accepted", path=PROVIDER, **self.installed)
+
+    def test_the_readers_of_a_password_are_not_guessed(self):
+        """The secret's file has another owner, who must not get the configuration."""
+        self.setup("--secret", "env:SECRET")
+        os.chmod(self.conf, 0o644)
+        shutil.chown(self.dir + "/hookonce.stripe.secret", "nobody")
+        before = self.readers("hookonce.conf")
+        self.assertIn(self.conf + " is world-readable", self.setup("--endpoint", "stripe", "--forward", "http://ann:sesame@127.0.0.1:1/", code=3))
+        self.assertEqual(self.readers("hookonce.conf"), before)
+
+    def test_an_error_names_the_configuration(self):
+        self.env["SECRET"] = "not a key"
+        self.assertRegex(self.setup("--secret", "env:SECRET", "--provider", "discord", code=3), self.conf + r":\d+: ")
+
     def test_a_file_that_only_root_can_read_gets_the_services_group(self):
         self.setup("--secret", "env:SECRET")
         os.chown(self.conf, 0, 0)
