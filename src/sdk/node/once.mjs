@@ -69,13 +69,22 @@ function elementsOf(value) {
 }
 
 /**
- * An ORM's statement is no Promise, and runs each time it is awaited. Work that returns at once cannot have awaited it.
+ * Whether a value is a promise, which can be awaited twice. Those of Bluebird or of another realm are no instance of Promise,
+ * but their class has resolve(), which that of an ORM's statement lacks.
+ * @param {any} value
+ */
+function isPromise(value) {
+  return typeof value?.then === "function" && typeof value.constructor?.resolve === "function";
+}
+
+/**
+ * An ORM's statement is no promise, and runs each time it is awaited. Work that returns at once cannot have awaited it.
  * @param {unknown} returned
  */
 function refuseStatements(returned) {
   const elements = elementsOf(returned);
-  if (!elements.some((each) => typeof each?.then === "function" && !(each instanceof Promise))) return;
-  for (const each of elements) if (each instanceof Promise) each.catch(() => {}); // they may fail because of the rollback
+  if (!elements.some((each) => typeof each?.then === "function" && !isPromise(each))) return;
+  for (const each of elements) if (isPromise(each)) each.then(undefined, () => {}); // they may fail because of the rollback
   throw new TypeError("hookonce: the work has returned a list of statements that have not run; await or run each of them");
 }
 
@@ -86,7 +95,7 @@ function refuseStatements(returned) {
 async function complete(returned) {
   refuseStatements(returned);
   const result = await returned;
-  await Promise.all(elementsOf(result).filter((each) => each instanceof Promise));
+  await Promise.all(elementsOf(result).filter(isPromise));
   return result;
 }
 

@@ -5,6 +5,7 @@ import { createHash, createHmac, randomBytes } from "node:crypto";
 import { createServer } from "node:http";
 import { after, describe, test } from "node:test";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
+import { runInNewContext } from "node:vm";
 import { applyOnce, mysql, once, postgres, sqlite } from "hookonce";
 import { bareDriver, libraries } from "./node_databases.mjs";
 import { play } from "./node_steps.mjs";
@@ -123,6 +124,15 @@ function asynchronousCases(library, name) {
     await assert.rejects(apply(forward(key), async (tx) => [order(tx, key), order(tx, null)]), /null value/);
     await apply(forward(key), async (tx) => [order(tx, key), [order(tx, key)]]);
     assert.deepEqual(await stored(key), [2, 1]);
+  });
+
+  test("a returned list of promises need not be native", async () => {
+    const ForeignPromise = runInNewContext("Promise");
+    const key = unique();
+    const later = (tx) => ForeignPromise.resolve(setImmediate().then(() => order(tx, key)));
+    await assert.rejects(apply(forward(key), () => [ForeignPromise.reject(failure)]), failure);
+    await apply(forward(key), (tx) => [later(tx)]);
+    assert.deepEqual(await stored(key), [1, 1]);
   });
 
   test("a statement that is awaited and then returned in a list runs once", async () => {
