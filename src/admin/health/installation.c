@@ -383,7 +383,7 @@ enum status evaluate_read_only(struct health *h, struct db *db)
         .subject = "database",
         .severity = SEVERITY_WARNING,
         .advice =
-            "if the database was moved, connect to the new one; otherwise turn that setting off"};
+            "if the database was moved, connect to the new one; otherwise turn that setting off, for the database or with ALTER ROLE"};
     bool read_only = false;
     enum status status = h->standby ? ST_OK : db_is_read_only(db, &read_only);
 
