@@ -5,7 +5,7 @@
 TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist python3-psycopg curl faketime strace procps openssl pgbouncer
 LONG_PACKAGES = php-cli apache2 libapache2-mod-fcgid libapache2-mod-php nginx-light spawn-fcgi prometheus systemd mandoc jq
 SLOW_PACKAGES = acl git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch cron mmdebstrap buildah iproute2 nftables \
-	patroni python3-etcd etcd-server haproxy logrotate \
+	patroni python3-etcd etcd-server haproxy logrotate locales \
 	mariadb-server-core mariadb-client-core python3-pymysql php-mysql php-sqlite3 php-laravel-framework wordpress \
 	composer php-fpm php-zip php-nyholm-psr7 php-doctrine-orm php-symfony-cache php-symfony-framework-bundle \
 	ruby-actionmailbox ruby-activejob ruby-delayed-job-active-record ruby-sinatra bundler \
