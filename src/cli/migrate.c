@@ -199,6 +199,20 @@ static void print_result(const struct repair *repair, int applied, int version)
     printf("\n");
 }
 
+static const char may_forget_sql[] =
+    "SELECT has_table_privilege('webhook_responders', 'DELETE')::integer";
+static const char forget_sql[] = "DELETE FROM webhook_responders WHERE spool_files IS NULL";
+
+/* The responders' heartbeats are as old as the backup, so until their next ones the health check
+ * would report that all have stopped. */
+static enum status forget_responders(struct db *db)
+{
+    int64_t may = 0;
+    enum status status = db_count(db, may_forget_sql, NULL, &may);
+
+    return may > 0 ? db_query(db, forget_sql, NULL, NULL) : status;
+}
+
 static enum status adopt_restored(struct db *db, const struct cmd *cmd, bool *advanced)
 {
     struct command c = {.cmd = cmd, .db = db};
@@ -208,6 +222,8 @@ static enum status adopt_restored(struct db *db, const struct cmd *cmd, bool *ad
     actor_append(actor, "restored", NULL);
     if (status == ST_OK)
         status = bindings_refresh(db);
+    if (status == ST_OK)
+        status = forget_responders(db);
     if (status == ST_OK)
         status = audit_record(db, actor, 0);
     return status == ST_OK ? status : cmd_db_fail(db, status);

@@ -94,12 +94,16 @@ SELECT coalesce(sum(events - usual), 0)
 -- The number of running responders, and the seconds since the last one exited; -1 means unknown.
 -- A killed process records no exit, so its last heartbeat counts as one. If any response was sent
 -- after that, requests are still accepted (by plain CGI, for example) and no exit is reported.
+-- Nor is one from before the server's start, as at a reboot, until the responders have had time for
+-- their first heartbeat.
 SELECT CASE WHEN count(*) > 0 THEN count(*) FILTER (WHERE running) ELSE -1 END,
        CASE WHEN NOT bool_or(running)
              AND max(last) >= (SELECT coalesce(max(last_at), '-infinity') FROM webhook_answers
                                 WHERE hour = (SELECT max(hour) FROM webhook_answers))
+             AND (max(ended_at) < pg_postmaster_start_time()
+                  AND pg_postmaster_start_time() > now() - interval '15 seconds') IS NOT TRUE
             THEN extract(epoch FROM now() - least(max(last), now()))::bigint ELSE -1 END
-  FROM (SELECT coalesce(ended_at, seen_at) AS last,
+  FROM (SELECT ended_at, coalesce(ended_at, seen_at) AS last,
                ended_at IS NULL AND seen_at > now() - interval '150 seconds' AS running
           FROM webhook_responders WHERE seen_at > now() - interval '7 days') AS responders
 

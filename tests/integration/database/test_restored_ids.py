@@ -63,6 +63,16 @@ class Restored(Forward):
                 self.assertEqual(self.send(copy.url), ["outbox:1"])
             self.assertFresh(copy.url, () if step == "dispatch" else ("outbox:1",))
 
+    def test_the_heartbeats_of_a_backup_raise_no_alarm(self):
+        """But a spool on another host stays known, and a plain migrate hides nothing."""
+        self.db.sql("""INSERT INTO webhook_responders VALUES ('host 1', now() - interval '1 day');
+                       INSERT INTO webhook_responders VALUES ('host:/spool', '-infinity', now(), 1, 100, now(), 0, 0)""")
+        self.cli("migrate")
+        self.assertIn("[responder_down]", self.hookonce("causes", code=None).stdout)
+        self.documented(self.db.url)
+        self.assertNotIn("[responder_down]", self.hookonce("causes", code=None).stdout)
+        self.assertEqual(self.db.sql("SELECT process FROM webhook_responders"), [("host:/spool",)])
+
     def test_physical_copy(self):
         """A snapshot has the same identity, so it needs the command. A recovery ends on a new timeline."""
         folder = os.path.join(os.path.dirname(hook.SERVER), "recovered")

@@ -224,6 +224,14 @@ class Alarms(Counted):
         self.assertIn("billing: 5 refused (signature_mismatch)", said)
 
     @hook.slow
+    def test_responders_get_time_after_a_reboot(self):
+        self.db.sql("INSERT INTO webhook_responders VALUES ('host 1', now() - interval '5 min', now() - interval '5 min')")
+        self.db.session.close()
+        hook.cluster("restart", hook.SERVER)
+        hook.wait_for(lambda: "no responder has run for 5m" in self.check()[1], 60)
+        self.assertEqual(hook.psql(self.db.url, "SELECT now() >= pg_postmaster_start_time() + interval '15 seconds'"), [("t",)])
+
+    @hook.slow
     def test_no_responder(self):
         """The last process ended, by order or not; one that runs while nothing comes is no alarm."""
         r = self.responder(2)
@@ -231,9 +239,8 @@ class Alarms(Counted):
         self.assertEqual(self.check()[0], 0)
         r.stop()
         self.db.sql("UPDATE webhook_responders SET ended_at = ended_at - interval '20 seconds'")
-        code, said = self.check()
-        self.assertEqual(code, 2)
-        self.assertIn("no responder has run for ", said)
+        hook.wait_for(lambda: self.check()[0] == 2, 60)  # the server may have just started
+        self.assertIn("no responder has run for ", self.check()[1])
         r = self.responder()
         hook.wait_for(lambda: self.check()[0] == 0, 60)
         r.stop(signal.SIGKILL)
