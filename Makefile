@@ -54,7 +54,7 @@ SOURCES = $(call in_src,c)
 HEADERS = $(wildcard include/*/*.h) $(call in_src,h)
 MODULES = $(filter-out $(MAINS) postgres/fault,$(SOURCES:src/%.c=%))
 # These files become C strings, and each .sql file also a header.
-EMBEDDED = $(patsubst src/%,%,$(call in_src,css) src/command/serve/lighttpd.conf)
+EMBEDDED = $(patsubst src/%,%,$(call in_src,css) src/command/serve/lighttpd.conf src/command/backup/programs.sh)
 STATEMENTS = $(patsubst src/%,%,$(call in_src,sql))
 SQL_HEADERS := $(STATEMENTS:%=$(B)/%.h) $(B)/sql_parts.h
 C_STRING = sed 's/[\\"?]/\\&/g; s/^/     "/; s/$$/\\n"/'

@@ -220,7 +220,7 @@ bool cmd_action_confirmed(const struct command *c, const struct description *d, 
 /* Reads a whole file ("-": stdin) of at most 64 MiB. Failures are reported on stderr. */
 enum status cmd_read(const char *path, struct buf *out) MUST_CHECK;
 
-extern const struct cmd cmd_alerts, cmd_serve;
+extern const struct cmd cmd_alerts, cmd_backup, cmd_serve;
 extern const struct cmd cmd_page, cmd_causes, cmd_config, cmd_dispatch, cmd_doctor, cmd_erase,
     cmd_find, cmd_forward, cmd_handlers, cmd_list, cmd_log, cmd_migrate, cmd_outbox, cmd_providers,
     cmd_pause, cmd_preview, cmd_purge, cmd_resume, cmd_reconcile, cmd_rejected, cmd_retry,

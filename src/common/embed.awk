@@ -1,4 +1,4 @@
-# Turns a .css or .conf file into a C string that is named after the file: style.css becomes style_css.
+# Turns a .css, .conf or .sh file into a C string that is named after the file: style.css becomes style_css.
 # awk -f embed.awk FILE
 
 FNR == 1 {

@@ -33,6 +33,7 @@ static const struct finding_words {
     [FINDING_TABLES_EXPOSED] = {"Other roles can reach the tables", NULL},
     [FINDING_ONCE_SHADOWED] = {"A second function is named hookonce_once", NULL},
     [FINDING_PURGE_OVERDUE] = {"Old payloads are not purged", NULL},
+    [FINDING_BACKUP_FAILING] = {"The daily backup is failing", NULL},
     [FINDING_CHECK_INCOMPLETE] = {"The @ cannot be fully checked", NULL},
     [FINDING_RESPONDER_DOWN] = {"Webhooks are not being received", NULL},
     [FINDING_WORKER_DOWN] = {"The worker has stopped", NULL},

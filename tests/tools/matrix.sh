@@ -21,7 +21,8 @@ suites="${SUITES:-$it/worker/test_example_handlers.py $it/outbox/test_dispatch.p
     $it/database/test_name_collisions.py $it/database/test_roles.py $it/receive/test_response_counts.py \
     $it/database/test_timeouts.py $it/worker/test_claims.py $it/receive/test_lists.py $it/receive/test_variants.py \
     $it/outbox/test_sink_queues.py $it/outbox/test_queue_locks.py $it/database/test_flat_costs.py $it/worker/test_pause.py
-    $it/receive/test_batches.py $it/database/test_read_only.py $it/database/test_network.py $it/forward}"
+    $it/receive/test_batches.py $it/database/test_read_only.py $it/database/test_network.py $it/forward \
+    $it/deploy/test_daily_backup.py}"
 [ $# -gt 0 ] || set -- $(sed 's/\..*//' tests/tools/matrix.versions)
 
 servers=$(tests/tools/cluster.sh folder "$PWD/build-matrix") # elsewhere, if the user postgres cannot reach the checkout

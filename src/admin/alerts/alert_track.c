@@ -220,7 +220,7 @@ static bool is_measured(const struct health *h, const struct alert *a)
            (has_code(a, FINDING_CONFIG_UNUSABLE) || has_code(a, FINDING_CONFIG_SECTION) ||
             has_code(a, FINDING_SECRET_FILE) || has_code(a, FINDING_SECRET_EMPTY) ||
             has_code(a, FINDING_ALERTS_FAILING) || has_code(a, FINDING_URL_FAILING) ||
-            has_code(a, FINDING_CRON_ERROR));
+            has_code(a, FINDING_CRON_ERROR) || has_code(a, FINDING_BACKUP_FAILING));
 }
 
 static void track_absence(const struct conf_alerts *conf, const struct health *h, struct alert *a,

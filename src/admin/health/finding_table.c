@@ -42,6 +42,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
         {"purge_overdue", "overdue", "purge", REMEDY_DOCTOR,
          "run hookonce purge daily from cron or hookonce-purge.timer; a longer keep_payloads keeps them",
          .browser_advice = "have the daily purge scheduled, or its retention raised"},
+    [FINDING_BACKUP_FAILING] =
+        {"backup_failing", "failing", "backup", REMEDY_BACKUP,
+         "correct any error, then enable the backup again, which restarts its schedule and dumps at once",
+         .browser_advice =
+             "have the server's administrator correct this, and enable the backup again"},
     [FINDING_CHECK_INCOMPLETE] = {"check_incomplete", "unchecked", NULL, REMEDY_DOCTOR,
                                   "connect to the primary, or promote this server"},
     [FINDING_RESPONDER_DOWN] = {"responder_down", "down", "inbox", REMEDY_DOCTOR,

@@ -129,6 +129,7 @@ static const struct {
     [REMEDY_DOCTOR] = {"doctor", NO_ARGUMENT, ""},
     [REMEDY_CONFIG] = {"config", NO_ARGUMENT, ""},
     [REMEDY_ALERTS] = {"alerts run", NO_ARGUMENT, ""},
+    [REMEDY_BACKUP] = {"backup enable", NO_ARGUMENT, ""},
     [REMEDY_MIGRATE] = {"migrate", NO_ARGUMENT, ""},
     [REMEDY_HANDLERS] = {"handlers", NO_ARGUMENT, ""},
     [REMEDY_REJECTED] = {"rejected --endpoint ", SUBJECT, ""},

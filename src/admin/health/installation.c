@@ -320,6 +320,7 @@ void evaluate_host(struct health *h)
         evaluate_config(h, h->conf);
         base_url_each_failure(h->conf, add_failing_url, h);
         evaluate_cron_errors(h);
+        evaluate_backup(h);
     }
     evaluate_kept_urls(h);
     evaluate_archive(h);

@@ -53,6 +53,8 @@ void evaluate_kept_urls(struct health *h);
 
 /* Reports what the archive's cron job has found. Needs the configuration, but no database. */
 void evaluate_cron_errors(struct health *h);
+/* Reports a daily backup that fails or does not run. Likewise needs only the configuration. */
+void evaluate_backup(struct health *h);
 
 /* Returns a configured endpoint; NULL if there is none, or if its section has an error. */
 const struct conf_endpoint *health_endpoint(const struct health *h, const char *name);

@@ -85,6 +85,8 @@ READERS = """providers, config, doctor, status, causes, alerts, rejected, page, 
     variants, outbox, outbox show, log, handlers, handlers test, sign, completion, help""".replace("\n   ", "").split(", ")
 # These install, run or test a site. They select no stored data, and have no subcommands whose options they could ignore.
 OTHERS = "serve", "setup", "migrate", "worker", "dispatch", "send", "trigger", "check-route", "selftest"
+# These need root and a host of their own, so test_daily_backup.py checks their one option.
+BACKUP = "backup", "backup enable", "backup disable", "backup run", "backup verify"
 
 STATE = """
     SELECT name, string_agg(value, ' ' ORDER BY value) FROM (
@@ -116,7 +118,7 @@ def command_table():
 class Table(hook.Case):
     def test_every_verb_is_classified(self):
         table = command_table()
-        self.assertCountEqual(table, [*ACTIONS, *READERS, *OTHERS])
+        self.assertCountEqual(table, [*ACTIONS, *READERS, *OTHERS, *BACKUP])
         self.assertEqual([verb for verb in table if " " in verb and verb.split()[0] in OTHERS], [])
 
     def test_completion_offers_what_an_action_accepts(self):

@@ -1,19 +1,25 @@
 """make test-boot: the server bundle on Debian 11, and behind each web server in Red Hat's layout.
-The guide's three commands give a forward and the dashboard, which survive a reboot and an upgrade. Removal leaves the site working."""
+The guide's three commands give a forward and the dashboard, which survive a reboot and an upgrade. Removal leaves the site working.
+On Debian 11, a reader also goes to production, gets an alert about the backup, and restores it."""
 import concurrent.futures
+import contextlib
 import glob
+import json
 import os
 import re
 import shlex
 import shutil
 import subprocess
+import sys
 import threading
+import time
 import unittest
 
 import first_hour
 import guides
 import hook
 import red_hat
+import walkthrough
 from container import Container
 
 ARCH = os.uname().machine
@@ -27,6 +33,19 @@ touch /srv/events; systemctl enable --now app
 # The line that a user adds when setup asks for it, and the file that gets it.
 INCLUDES = {"nginx": ("include snippets/hookonce*.conf;", "/etc/nginx/default.d/hookonce.conf"),
             "lighttpd": ('include "/etc/lighttpd/conf.d/hookonce*.conf"', "/etc/lighttpd/lighttpd.conf")}
+# HTTPS for localhost, with a certificate that the server trusts.
+HTTPS = r"""
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost -addext subjectAltName=DNS:localhost \
+    -keyout /etc/ssl/private/ssl-cert-snakeoil.key -out /etc/ssl/certs/ssl-cert-snakeoil.pem
+cat /etc/ssl/certs/ssl-cert-snakeoil.pem >>/etc/ssl/certs/ca-certificates.crt
+a2enmod ssl; a2ensite default-ssl; systemctl restart apache2
+"""
+# Stripe's API, which lists the events of $1.
+API = """
+mkdir -p /srv/api/v1; echo "$1" >/srv/api/v1/events; systemd-run php -S 127.0.0.1:3001 -t /srv/api
+timeout 60 php -r 'while (!@fsockopen("127.0.0.1", 3001)) usleep(100000);'
+"""
+LATEST, BACKUP_STATE = "/var/backups/hookonce/latest.dump", "var/lib/hookonce-backup/state"
 
 
 @hook.slow
@@ -80,7 +99,6 @@ class Bundle(unittest.TestCase):
         self.assertIn(self.sent[-1], self.host.curl("/hookonce/dashboard/events", "-u", self.login)[1])
         self.assertEqual(self.host.curl("/"), (200, "site\n"))
         self.assertEqual(self.as_root("stat -c %G /run/hookonce/*.sock /etc/hookonce.users").split(), [group] * 3)
-        hook.wait_for(lambda: "responder_down" not in self.host.run("sudo hookonce doctor", code=None), 60, "a heartbeat")
         self.host.run("sudo hookonce doctor")
 
     def upgrade_under_traffic(self):
@@ -153,6 +171,85 @@ class Bundle(unittest.TestCase):
         self.as_root("printf '[Service]\\nUser=me\\n' | install -D -m 644 /dev/stdin /etc/systemd/system/hookonce-.service.d/user.conf")
         self.as_root("hookonce setup --yes --start --user hookonce")
         self.assertEqual(self.as_root("systemctl daemon-reload; systemctl show -p User hookonce-worker"), "User=hookonce\n")
+
+    @contextlib.contextmanager
+    def mail_relay(self):
+        """Yields the file that gets the mails."""
+        mails = self.host.root / "srv/mails"
+        with open(mails, "w") as file, subprocess.Popen(["nsenter", "--target", self.host.init, "--net", sys.executable, "-um", "aiosmtpd", "-n",
+                                                        "-l", "127.0.0.1:25"], stdout=file) as relay:
+            try:
+                self.host.run("timeout 60 bash -c 'until true 3<>/dev/tcp/127.0.0.1/25; do sleep 0.1; done'")
+                yield mails
+            finally:
+                relay.terminate()
+
+    def go_to_production(self):
+        self.as_root(HTTPS)
+        self.host.run("mkdir hookonce")  # the reader's directory
+        with contextlib.closing(first_hour.Reader(self.host, path=first_hour.PATH)) as reader:
+            for step in walkthrough.steps("production"):
+                reader.follow(step)
+        self.assertIn("Permission denied", self.host.run("sudo -u hookonce cat " + LATEST, code=1))
+
+    def age_backup(self, days):
+        (self.host.root / BACKUP_STATE).write_text("{0} {0}\n\n".format(int(time.time()) - days * 86400))
+
+    def check_broken_backup(self, mails):
+        """An upgrade of PostgreSQL has lost pg_dump. The printed remedy ends the alert."""
+        dump = self.as_root("readlink " + LATEST)
+        self.as_root("mv /usr/lib/postgresql/13/bin/pg_dump /srv")
+        self.age_backup(2)
+        self.as_root("systemctl start hookonce-backup", code=1)
+        hook.wait_for(lambda: "pg_dump of PostgreSQL 13" in mails.read_text().replace("=\n", ""), 300, "the alert")
+        self.assertRegex(mails.read_text(), "(?m)^Subject: .*WARNING.*backup")
+        self.assertEqual(self.as_root("readlink " + LATEST), dump)
+        remedy, = re.findall(r"(?m)^ +(sudo hookonce backup.*)", self.host.run("sudo hookonce causes", code=None))
+        self.host.run("sudo mv /srv/pg_dump /usr/lib/postgresql/13/bin; " + remedy)
+        hook.wait_for(lambda: re.search("(?m)^Subject: .*RESOLVED.*backup", mails.read_text()), 300, "the end of the alert")
+
+    def check_restore(self, mails):
+        """The dump has old heartbeats, and lacks an event. Only the guide's step 4 asks for an API key."""
+        self.as_root("""systemctl stop hookonce-alerts.timer; systemctl kill -s STOP 'hookonce-fcgi@*'
+            sudo -u postgres psql billing -c "UPDATE webhook_responders SET seen_at = seen_at - interval '1 day'; DELETE FROM webhook_answers"
+            hookonce backup run; systemctl kill -s CONT 'hookonce-fcgi@*'""")
+        self.check_works("www-data")
+        lost = {**json.loads(hook.event(self.sent[-1], "customer.created", {"id": "cus_1"})), "object": "event", "created": int(time.time())}
+        stop, restore, rename, reconcile, start = guides.blocks("backup", "hookonce's database was restored or rebuilt")
+        self.host.run("cd /\n" + stop + restore.replace("billing.dump", LATEST) + rename)
+        self.assertNotIn("responder_down", self.host.run("sudo hookonce causes; sudo systemctl start hookonce-alerts hookonce-alerts.timer", code=None))
+        self.as_root(API, shlex.quote(json.dumps({"has_more": False, "data": [lost]})))
+        create, name = guides.blocks("missed-events", "Give hookonce an API key")
+        self.host.run(create.replace("sudoedit", "echo rk_live_1 | sudo tee"))
+        self.as_root('printf "$1" >>/etc/hookonce.conf', shlex.quote(name + "api = http://127.0.0.1:3001\n"))
+        self.host.run("sudo sed -i '$d' /srv/events\n" + reconcile.replace("'2026-12-26 02:50Z'", "1h") + start)
+        self.check_works("www-data")
+        self.assertNotIn("CRITICAL", mails.read_text())
+
+    def check_missed_day(self):
+        """The timer's dump after the boot has the restored database's newest event, although a drop-in names the services' user."""
+        self.as_root("printf '[Service]\\nUser=hookonce\\n' | install -D -m 644 /dev/stdin /etc/systemd/system/hookonce-.service.d/user.conf")
+        self.as_root("touch -d yesterday /var/lib/systemd/timers/stamp-hookonce-backup.timer")
+        self.age_backup(1)
+        self.host.reboot()
+        self.assertNotIn("responder_down", self.host.run("sudo hookonce causes", code=None))
+        hook.wait_for(lambda: self.sent[-1] in self.as_root("pg_restore -f - " + LATEST), 300, "the timer's dump")
+        self.host.run("sudo hookonce backup verify; sudo hookonce backup disable")
+        self.assertEqual(self.as_root("systemctl is-enabled hookonce-backup.timer", code=1), "disabled\n")
+        self.host.run("sudo hookonce backup enable")
+
+    def test_debian_11_in_production(self):
+        self.start("bullseye", "apache2 ca-certificates ssl-cert")
+        self.install()
+        self.set_up()
+        self.check_works("www-data")
+        with self.mail_relay() as mails:
+            self.go_to_production()
+            self.check_broken_backup(mails)
+            self.check_restore(mails)
+        self.check_missed_day()
+        self.remove("a2disconf hookonce hookonce-page", "apache2")
+        self.as_root("test -s " + LATEST)
 
     def test_debian_11(self):
         self.start("bullseye", "apache2")

@@ -30,8 +30,8 @@ class AfterARestore(unittest.TestCase):
         self.login = "%s:%s" % re.search(first_hour.LOGIN, said).groups()
         self.host.run("echo rk_live_1 | install -m 640 -g hookonce /dev/stdin /etc/hookonce.billing.key; printf '%s' >>/etc/hookonce.conf" % API_KEYS)
         self.deliver("evt_before", "processed")
-        self.host.run("".join(guides.blocks("production", "Back up the database")[:2]))
-        self.host.run("cp /var/backups/hookonce/day-*.dump billing.dump; cp /etc/hookonce* .")
+        self.host.run(guides.blocks("production", "Back up the database")[0])
+        self.host.run("cp /var/backups/hookonce/latest.dump billing.dump; cp /etc/hookonce* .")
         self.deliver("evt_lost", "processed")
 
     def install(self):
@@ -57,7 +57,7 @@ class AfterARestore(unittest.TestCase):
         for name, outcome in ("evt_before", "duplicate"), ("evt_lost", "duplicate"), ("evt_later", "processed"):
             self.deliver(name, outcome)
         self.assertIn("evt_later", self.host.curl("/hookonce/dashboard/events", "-u", self.login)[1])
-        self.assertIn("evt_later", self.host.run('/etc/cron.daily/hookonce-backup; pg_restore -f - "$(ls -t /var/backups/hookonce/day-* | head -n 1)"'))
+        self.assertIn("evt_later", self.host.run("hookonce backup run; pg_restore -f - /var/backups/hookonce/latest.dump"))
 
     def test_on_the_same_server(self):
         """Pasting the guides' blocks once more does no harm."""
@@ -65,7 +65,7 @@ class AfterARestore(unittest.TestCase):
         self.check_goes_on()
         self.host.run("sudo -u postgres dropdb billing_old; sudo -u postgres createdb billing_new")  # as after a restore that has failed
         self.host.run(guides.blocks("backup", RESTORE)[2], code=1)
-        self.host.run(guides.blocks("production", "Back up the database")[1])
+        self.host.run(guides.blocks("production", "Back up the database")[0])
         self.deliver("evt_later", "duplicate")
 
     def test_on_a_new_server(self):

@@ -8,6 +8,7 @@ import unittest
 import guides
 import hook
 import stack_behaviours
+import walkthrough
 
 ROOT = pathlib.Path(hook.ROOT).resolve()
 README = ROOT / "README.md"
@@ -54,6 +55,25 @@ class Readme(unittest.TestCase):
             return set(re.findall(r"\d+(?:[,.]\d+)*", text))
         speed = guides.read("README").split("## Speed")[1].split("##")[0]
         self.assertLessEqual(numbers(speed), numbers(guides.read("benchmarks")))
+
+
+class Production(unittest.TestCase):
+    def setUp(self):
+        steps = walkthrough.steps("production")
+        quoted = re.findall(r"`(sudo[^`]*)`", guides.prose(guides.path("production")))
+        typed = quoted + [line for step in steps if step.language == "sh" for line in re.split(r"\n|&&|;|\|", step.code) if line.strip()]
+        self.commands = [command for command in typed if not command.startswith("sudoedit ")]
+        self.editors = [command for command in typed if command.startswith("sudoedit ")]
+        self.edits = [step.code for step in steps if step.language != "sh"]
+
+    def test_it_takes_six_commands_and_one_edit_at_most(self):
+        self.assertLessEqual(len(self.commands), 6, self.commands)
+        self.assertEqual((len(self.editors), len(self.edits)), (1, 1))
+
+    def test_it_keeps_every_protection(self):
+        for command in "selftest https:", "list", "alerts test", "backup enable", "backup verify", "doctor --forwards https:":
+            self.assertIn("sudo hookonce " + command, "\n".join(self.commands))
+        self.assertLessEqual({"base_url", "keep_dead_letters", "keep_messages", "keep_reviews", "email"}, set(re.findall(r"(?m)^(\w+) = ", *self.edits)))
 
 
 class Releases(unittest.TestCase):

@@ -728,7 +728,8 @@ class Findings(health_case.Case):
         def find(pattern, path):
             with open(os.path.join(hook.ROOT, path)) as f:
                 return {name.lower() for name in re.findall(pattern, f.read(), re.M)}
-        codes = {*SCENARIOS, "archive_outdated"}  # that one needs make dist: tests/hosts/test_bundled.py
+        # One needs make dist (tests/hosts/test_bundled.py), and the other a host of its own (test_daily_backup.py).
+        codes = {*SCENARIOS, "archive_outdated", "backup_failing"}
         self.assertEqual(find(r"^    FINDING_(\w+),", "include/admin/findings.h"), codes)
         self.assertEqual(find(r"^    \[FINDING_(\w+)\]", "src/dashboard/findings.c"), codes)
         self.assertEqual(find(r"^### `(\w+)`$", "src/doc/reference/findings.md"), codes)

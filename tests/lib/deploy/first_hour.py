@@ -33,11 +33,9 @@ class Reader:
         step = step._replace(code=step.code.replace(PATH, self.path))
         if step.language == "ini" and step.code.startswith(FORWARD_SETTINGS):
             self.edit("[endpoint billing]\n" + step.code)
-        elif step.language == "ini" and step.code.startswith("[alerts]\n"):
-            self.edit(step.code)
-        elif step.language == "ini" and step.code.startswith(("keep_", "base_url")):
+        elif step.language == "ini" and step.code.startswith("base_url"):
             conf = self.host.root / "etc/hookonce.conf"
-            conf.write_text(step.code + conf.read_text())
+            conf.write_text(re.sub(r"(?m)^(?=\[)", step.code, conf.read_text(), count=1))
             self.host.run("sudo hookonce config")
         elif step.language == "sh":
             if login := re.search(LOGIN, self.terminal.follow(step)):

@@ -1,0 +1,210 @@
+/* hookonce backup: the subcommands, their lock, and the state that the health check reads. */
+#include "backup.h"
+
+#include "cli/cmd.h"
+#include "common/clock.h"
+#include "common/stop.h"
+#include "common/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LOCK "/run/hookonce-backup.lock"
+
+enum { IF_DUE };
+static const struct cmd_option run_options[] = {
+    [IF_DUE] = {"if-due", NULL, "for the schedule: do nothing if there is a dump from today"},
+    {0},
+};
+
+static enum status require_root(struct command *c)
+{
+    if (geteuid() != 0)
+        return cmd_fail(ST_REFUSED, "%s needs root: run it with sudo", c->cmd->name);
+    return ST_OK;
+}
+
+/* Takes the lock, which lasts until the process exits, and cleans up after a killed run. A hung
+ * run must not collect scheduled ones behind it, so those do not wait. */
+static enum status begin(bool waits)
+{
+    const int lock = open(LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+
+    if (lock < 0)
+        return cmd_fail(ST_IO, LOCK ": %s", strerror(errno));
+    if (flock(lock, LOCK_EX | LOCK_NB) != 0) {
+        cmd_warn("another backup command is running%s", waits ? "; waiting for it" : "");
+        if (!waits || flock(lock, LOCK_EX) != 0)
+            return ST_REFUSED;
+    }
+    stop_install();
+    umask(022);
+    if (mkdir(BACKUP_STATE_DIR, 0755) != 0 && errno != EEXIST)
+        return cmd_fail(ST_IO, BACKUP_STATE_DIR ": %s", strerror(errno));
+    return dumps_remove_scratch();
+}
+
+static enum status save(const struct backup_state *state)
+{
+    return backup_state_save(state) ? ST_OK : cmd_fail(ST_IO, BACKUP_STATE ": %s", strerror(errno));
+}
+
+/* Makes the health check expect dumps. Repeating this does not postpone its warning. */
+static enum status expect_dumps(struct backup_state *state)
+{
+    if (backup_state_load(state))
+        return ST_OK;
+    state->enabled_at = clock_wall();
+    return save(state);
+}
+
+/* Records the result if the backup is enabled. */
+static enum status dump(void)
+{
+    const int64_t began = clock_wall();
+    char database[BACKUP_NAME_MAX];
+    const enum status status = dumps_add(database);
+    struct backup_state state;
+
+    if (status == ST_OK)
+        printf("dumped the database %s to " BACKUP_DUMPS "/" BACKUP_LATEST "\n", database);
+    if (!backup_state_load(&state))
+        return status;
+    if (status == ST_OK)
+        state.dumped_at = began;
+    snprintf(state.error, sizeof(state.error), "%s", backup_error());
+    return save(&state) == ST_OK ? status : ST_IO;
+}
+
+static bool is_today(time_t moment)
+{
+    const time_t now = (time_t)clock_wall();
+    struct tm then, today;
+
+    return localtime_r(&moment, &then) != NULL && localtime_r(&now, &today) != NULL &&
+           then.tm_year == today.tm_year && then.tm_yday == today.tm_yday;
+}
+
+/* Whoever has scheduled --if-due expects dumps, also without backup enable. */
+static enum status run(struct command *c)
+{
+    const bool scheduled = c->value[IF_DUE] != NULL;
+    struct backup_state state = {0};
+    enum status status = begin(!scheduled);
+
+    if (status == ST_OK && scheduled)
+        status = expect_dumps(&state);
+    if (status != ST_OK || (is_today((time_t)state.dumped_at) && state.error[0] == '\0'))
+        return status;
+    return dump();
+}
+
+/* The backup stays enabled if the first dump fails, so that the alerts remind whoever has missed
+ * the error. */
+static enum status enable(struct command *c UNUSED)
+{
+    struct backup_state state;
+    enum status status;
+
+    if (access(BACKUP_CONF, F_OK) != 0)
+        return cmd_fail(ST_CONF, BACKUP_CONF " does not exist: run sudo hookonce setup first");
+    status = begin(true);
+    if (status == ST_OK)
+        status = schedule_enable();
+    if (status == ST_OK)
+        status = expect_dumps(&state);
+    if (status != ST_OK)
+        return status;
+    status = dump();
+    if (status != ST_OK)
+        return cmd_fail(status, "the daily backup is enabled, but this dump has failed. Correct "
+                                "the error, and run sudo hookonce backup run");
+    puts("the daily backup is enabled");
+    return ST_OK;
+}
+
+static enum status disable(struct command *c UNUSED)
+{
+    enum status status = begin(true);
+
+    if (status == ST_OK)
+        status = schedule_disable();
+    if (status != ST_OK)
+        return status;
+    if (unlink(BACKUP_STATE) != 0 && errno != ENOENT)
+        return cmd_fail(ST_IO, BACKUP_STATE ": %s", strerror(errno));
+    rmdir(BACKUP_STATE_DIR);
+    puts("the daily backup is disabled; its dumps stay in " BACKUP_DUMPS);
+    return ST_OK;
+}
+
+static enum status verify(struct command *c UNUSED)
+{
+    const enum status status = begin(true);
+
+    return status == ST_OK ? dumps_verify() : status;
+}
+
+static enum status show(struct command *c UNUSED)
+{
+    char utc[TEXT_TIME_MAX], local[TEXT_TIME_MAX];
+    struct backup_state state;
+
+    if (!backup_state_load(&state))
+        puts("the daily backup is disabled: sudo hookonce backup enable turns it on");
+    else if (state.dumped_at == 0)
+        puts("the daily backup is enabled, but has made no dump yet");
+    else
+        printf("the daily backup is enabled, and its newest dump is from %s\n",
+               text_time(text_utc(state.dumped_at, utc), local));
+    if (state.error[0] != '\0')
+        printf("the last attempt failed: %s\n", state.error);
+    return ST_OK;
+}
+
+static const struct cmd cmd_enable = {
+    .name = "backup enable",
+    .summary = "dump the database now, and then every day",
+    .needs = CMD_ACTION,
+    .check = require_root,
+    .run = enable,
+};
+
+static const struct cmd cmd_disable = {
+    .name = "backup disable",
+    .summary = "end the daily dumps, and keep the existing ones",
+    .needs = CMD_ACTION,
+    .check = require_root,
+    .run = disable,
+};
+
+static const struct cmd cmd_run = {
+    .name = "backup run",
+    .summary = "dump the database now",
+    .options = run_options,
+    .needs = CMD_ACTION,
+    .check = require_root,
+    .run = run,
+};
+
+static const struct cmd cmd_verify = {
+    .name = "backup verify",
+    .summary = "restore the newest dump in a temporary cluster",
+    .needs = CMD_ACTION,
+    .check = require_root,
+    .run = verify,
+};
+
+const struct cmd cmd_backup = {
+    .name = "backup",
+    .summary = "show, enable, run or verify the daily backup",
+    .text = "Dumps the database of " BACKUP_CONF " into " BACKUP_DUMPS ".",
+    .subcommands =
+        (const struct cmd *const[]){&cmd_enable, &cmd_disable, &cmd_run, &cmd_verify, NULL},
+    .run = show,
+};

@@ -1,0 +1,154 @@
+/* Runs the backup's steps as other users, and keeps the reason for a failure. */
+#include "backup.h"
+
+#include "cli/cmd.h"
+#include "common/stop.h"
+#include "common/text.h"
+#include "common/user.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/statvfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { POLL_MS = 50, MESSAGE_MAX = 4096, RESERVE_BYTES = 256 << 20, RESERVE_PERCENT = 5 };
+
+extern const char programs_sh[];
+
+static char first_error[BACKUP_ERROR_MAX];
+
+enum status backup_fail(enum status status, const char *format, ...)
+{
+    char raw[MESSAGE_MAX], message[MESSAGE_MAX];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(raw, sizeof(raw), format, args);
+    va_end(args);
+    text_clean(message, sizeof(message), raw, sizeof(message), 1);
+    raw[strcspn(raw, "\n")] = '\0';
+    if (first_error[0] == '\0')
+        text_clean(first_error, sizeof(first_error), raw, sizeof(first_error), 0);
+    return cmd_fail(status, "%s", message);
+}
+
+const char *backup_error(void)
+{
+    return first_error;
+}
+
+bool step_reset_environment(void)
+{
+    return clearenv() == 0 && setenv("PATH", "/usr/bin:/bin", 1) == 0 &&
+           setenv("PGCONNECT_TIMEOUT", "30", 1) == 0;
+}
+
+enum status step_exec(const char *function, const char *first, const char *second)
+{
+    execl("/bin/sh", "sh", "-c", programs_sh, "hookonce", function, first, second, (char *)NULL);
+    perror("/bin/sh");
+    return ST_IO;
+}
+
+/* Its own session keeps the child away from root's terminal, and lets one signal reach all that it
+ * starts. A change of user clears the signal for the parent's death, so that is set last. */
+static bool enter(const struct backup_step *step, int errors)
+{
+    const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+
+    stop_reset_signals();
+    return dup2(errors, STDERR_FILENO) >= 0 &&
+           dup2(step->input != 0 ? step->input : null, STDIN_FILENO) >= 0 &&
+           dup2(step->output != 0 ? step->output : null, STDOUT_FILENO) >= 0 && setsid() >= 0 &&
+           chdir("/") == 0 && user_become(step->user) && prctl(PR_SET_PDEATHSIG, SIGTERM) == 0;
+}
+
+/* The database is often on the same disk, and takes no events once that is full. */
+static bool is_nearly_full(const char *directory)
+{
+    struct statvfs disk;
+
+    return directory != NULL && statvfs(directory, &disk) == 0 &&
+           (uint64_t)disk.f_bavail * disk.f_frsize < RESERVE_BYTES &&
+           (uint64_t)disk.f_bavail * 100 < (uint64_t)disk.f_blocks * RESERVE_PERCENT;
+}
+
+/* Does not reap the child, so that its pid still names only its own process group. */
+static bool has_exited(pid_t pid, int options)
+{
+    siginfo_t info = {0};
+
+    return waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT | options) != 0 || info.si_pid != 0;
+}
+
+/* Waits until the child has exited, or must be ended. */
+static enum status watch(const struct backup_step *step, pid_t pid)
+{
+    do {
+        stop_wait(-1, POLL_MS);
+        if (stop_requested())
+            return backup_fail(ST_IO, "interrupted");
+        if (is_nearly_full(step->fills))
+            return backup_fail(ST_IO, "the disk of %s is nearly full: free some space on it",
+                               step->fills);
+    } while (!has_exited(pid, WNOHANG));
+    return ST_OK;
+}
+
+/* Returns the child's wait status. QUIT is PostgreSQL's signal for an immediate shutdown. */
+static int end(pid_t pid)
+{
+    int code = -1;
+
+    if (kill(-pid, SIGTERM) != 0)
+        kill(pid, SIGTERM); /* it has no process group yet */
+    has_exited(pid, 0);
+    kill(-pid, SIGQUIT);
+    waitpid(pid, &code, 0);
+    return code;
+}
+
+static enum status report(const struct backup_step *step, FILE *errors)
+{
+    char message[MESSAGE_MAX];
+    size_t len;
+
+    if (step->quiet)
+        return ST_REFUSED;
+    rewind(errors);
+    len = fread(message, 1, sizeof(message) - 1, errors);
+    while (len > 0 && message[len - 1] == '\n')
+        len--;
+    if (len == 0)
+        return backup_fail(ST_IO, "a process of the user %s was killed", step->user);
+    return backup_fail(ST_IO, "%.*s", (int)len, message);
+}
+
+enum status step_run(const struct backup_step *step, enum status (*work)(void *arg), void *arg)
+{
+    FILE *errors = tmpfile();
+    enum status status;
+    pid_t pid;
+
+    fflush(stdout);
+    pid = errors != NULL ? fork() : -1;
+    if (pid == 0) {
+        if (enter(step, fileno(errors)))
+            _exit(status_exit(work(arg)));
+        fprintf(stderr, "cannot run a process as the user %s", step->user);
+        _exit(status_exit(ST_IO));
+    }
+    status = pid > 0 ? watch(step, pid)
+                     : backup_fail(ST_IO, "cannot start a process: %s", strerror(errno));
+    if (pid > 0 && end(pid) != 0 && status == ST_OK)
+        status = report(step, errors);
+    if (errors != NULL)
+        fclose(errors);
+    return status;
+}

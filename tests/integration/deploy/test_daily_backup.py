@@ -1,0 +1,345 @@
+"""hookonce backup on a server with cron, and with the PostgreSQL of PGBIN. test_boot_bundle.py covers systemd and the mailed alert."""
+import json
+import os
+import re
+import subprocess
+import time
+import unittest
+
+import first_hour
+import guides
+import hook
+import private_server
+
+DUMPS, STATE, SOCKETS = "/var/backups/hookonce", "/var/lib/hookonce-backup/state", "/var/run/postgresql"
+DATABASE = "postgresql:///billing?host=" + SOCKETS
+RESTORES = r"^the newest dump restores, and its last event arrived at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d\n$"
+# A server that was built from source, beside Debian's programs of another version.
+OWN_SERVER = """
+ln -s %s /usr/local/pgsql; cd /var/lib/postgresql
+sudo -u postgres /usr/local/pgsql/bin/initdb --no-sync --auth-local=peer --auth-host=md5 own
+sudo -u postgres /usr/local/pgsql/bin/pg_ctl -D own -l log -o '-k /var/run/postgresql' start
+"""
+# What an earlier release's guide had its readers install.
+OLD_SCRIPT = """
+install -d -m 700 -o postgres /var/backups/hookonce
+cat >/etc/cron.daily/hookonce-backup <<'EOF'
+#!/bin/sh -e
+cd /var/backups/hookonce
+runuser -u postgres -- pg_dump -Fc -d billing -f new.dump
+mv new.dump "day-$(date +%u).dump"
+EOF
+chmod 755 /etc/cron.daily/hookonce-backup
+"""
+# A constraint's function runs for each row that is restored.
+CONSTRAINT = """
+CREATE TABLE extra (n int); INSERT INTO extra VALUES (1);
+CREATE FUNCTION checked() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
+    IF current_database() <> 'billing' THEN %s; END IF; RETURN true; END $$;
+ALTER TABLE extra ADD CHECK (public.checked())"""
+POOLER = """[databases]
+billing = host=127.0.0.1 user=keeper password='p@ss word'
+[pgbouncer]
+listen_addr = 127.0.0.1
+unix_socket_dir =
+auth_type = any
+pool_mode = %s
+logfile = /var/lib/postgresql/pooler.log
+pidfile = /var/lib/postgresql/pooler.pid
+"""
+
+
+@hook.slow
+@unittest.skipUnless(private_server.is_possible(), "needs the right to mount, and a build without sanitizers")
+class DailyBackup(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.host = private_server.PrivateServer()
+        cls.addClassCleanup(cls.host.remove)
+        programs = os.environ.get("PGBIN", "")
+        has_own = programs != "" and os.path.exists(programs + "/pg_dump")  # npm's builds have only the server
+        cls.host.run(OWN_SERVER % os.path.dirname(programs) if has_own else "update-rc.d postgresql enable; service postgresql start")
+        cls.path = "PATH=/usr/local/pgsql/bin:$PATH PGHOST=%s; export PGHOST\n" % SOCKETS
+        said = cls.host.run("make -s -C hookonce install; echo %s >secret\nhookonce setup --yes --start --endpoint billing --path %s"
+                            " --secret file:secret --database '%s'" % (hook.SECRET, first_hour.PATH, DATABASE))
+        cls.login = "%s:%s" % re.search(first_hour.LOGIN, said).groups()
+        cls.host.run("service cron stop; hookonce trigger stripe invoice.paid")  # most tests run cron's command themselves
+        cls.host.run("cd /; sudo -u postgres psql -c \"ALTER ROLE hookonce PASSWORD 'p@ss word'; CREATE ROLE keeper LOGIN SUPERUSER PASSWORD 'p@ss word'\"")
+        cls.conf = cls.host.path("/etc/hookonce.conf").read_text()
+
+    def setUp(self):
+        self.addCleanup(self.host.run, "hookonce backup disable; rm -rf %s /etc/cron.daily/hookonce-backup" % DUMPS)
+        self.addCleanup(self.use_database, DATABASE)
+
+    def sql(self, statements, undo=None):
+        if undo:
+            self.addCleanup(self.sql, undo)
+        return self.host.run("cd /; sudo -u postgres psql -XAtq -v ON_ERROR_STOP=1 billing <<'SQL'\n%s\nSQL" % statements).strip()
+
+    def use_database(self, url):
+        self.host.path("/etc/hookonce.conf").write_text(re.sub(r"(?m)^database = .*", "database = " + url, self.conf))
+
+    def backup(self, command, code=0):
+        return self.host.run("hookonce backup " + command, code)
+
+    def start(self, command):
+        """Returns the process that waits for the command, whose pid is in the server's file pid."""
+        process = subprocess.Popen(self.host.command("echo $$ >pid; exec hookonce backup " + command),
+                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.addCleanup(process.communicate)
+        self.addCleanup(lambda: process.poll() is None and self.host.run("kill $(cat pid)", code=None))
+        return process
+
+    def files(self):
+        return self.host.run("cd %s; find . -mindepth 1 -printf '%%P %%i %%s %%l\\n' | sort" % DUMPS)
+
+    def dumps(self):
+        return sorted(file.name for file in self.host.path(DUMPS).glob("2*Z.dump"))
+
+    def age(self, hours):
+        """Moves the times of the state into the past."""
+        times, error = self.host.path(STATE).read_text().split("\n", 1)
+        self.host.path(STATE).write_text(" ".join(str(max(0, int(moment) - hours * 3600)) for moment in times.split()) + "\n" + error)
+
+    def run_cron_job(self):
+        command, = re.findall(r"(?m)^\d+ \* \* \* \*  root  (.*) \| logger", self.host.path("/etc/cron.d/hookonce-backup").read_text())
+        return self.host.run("env -i PATH=/usr/bin:/bin sh -c '%s'" % command, code=None)
+
+    def hookonce(self, user, command):
+        return self.host.run("cd /; sudo -u %s hookonce %s" % (user, command), code=None)
+
+    def findings(self, user="root"):
+        return [f for f in json.loads(self.hookonce(user, "status --json"))["findings"] if f["subject"] == "backup"]
+
+    def assertFinding(self, severity, detail=""):
+        """Guarantee 9: all views agree. severity None: there is no finding."""
+        expected = [("backup_failing", severity)] if severity else []
+        page = self.host.curl("/hookonce/dashboard/", "-u", self.login)[1]
+        self.assertIn("data-status", page)
+        self.assertEqual(re.findall(r'data-code="(backup\w+)" data-severity="(\w+)"', page), expected)
+        self.assertIn(detail, page)
+        for user in "root", "hookonce":
+            self.assertEqual([(f["code"], f["severity"]) for f in self.findings(user)], expected)
+            self.assertEqual(re.findall(r'hookonce_findings{code="(backup\w+)",severity="(\w+)"', self.hookonce(user, "status --prometheus")), expected)
+            self.assertEqual("[backup_failing]" in self.hookonce(user, "status --check"), severity == "warning")
+            self.assertIn(detail, self.hookonce(user, "causes"))
+
+    def hold_dumps(self):
+        """Makes pg_dump wait for a lock. Returns the function that releases it."""
+        self.sql("CREATE TABLE held ()", "DROP TABLE held")
+        holder = subprocess.Popen(self.host.command("cd /; exec sudo -u postgres psql -XAtq billing"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        holder.stdin.write("BEGIN; LOCK held; SELECT 'locked';\n")
+        holder.stdin.flush()
+        self.assertEqual(holder.stdout.readline(), "locked\n")
+        self.addCleanup(lambda: holder.returncode is not None or holder.communicate())
+        return holder.communicate
+
+    def await_pg_dump(self, user):
+        hook.wait_for(lambda: self.host.run("pgrep -u %s -f '^[^ ]*/pg_dump --format'" % user, code=None), 60, "pg_dump")
+
+    def has_scratch_server(self):
+        return self.host.run("pgrep -f '^[^ ]*/postgres -D data|^postgres: verifier'", code=None) != ""
+
+    def assertNoScratch(self):
+        self.assertEqual(self.host.run("ls /var/lib/hookonce-backup"), "state\n")
+        self.assertFalse(self.has_scratch_server())
+
+    def hide_local_server(self):
+        """The server is then like one on another host: postgres cannot log in to it by a socket."""
+        data, rules = self.sql("SHOW data_directory"), self.host.path(self.sql("SHOW hba_file"))
+
+        def write(text, is_rejected):
+            rules.write_text(text)
+            self.host.run("kill -HUP $(head -n 1 %s/postmaster.pid)" % data)
+            hook.wait_for(lambda: ("rejects" in self.host.run("cd /; sudo -u postgres psql billing -c ''", code=None)) == is_rejected, 60, "the rules")
+        self.addCleanup(write, rules.read_text(), False)
+        write("local billing postgres reject\n" + rules.read_text(), True)
+
+    def test_enable_verify_and_disable(self):
+        self.assertIn("is disabled", self.backup(""))
+        self.assertIn("no dump yet", self.backup("verify", code=1))
+        self.assertIn("with sudo", self.hookonce("hookonce", "backup enable"))
+        self.assertIn("cron is stopped", self.host.run("umask 077; hookonce backup enable"))
+        self.assertRegex(self.backup("verify"), RESTORES)
+        self.assertNoScratch()
+        self.assertEqual(self.host.run("stat -Lc '%%U %%a' %s %s/latest.dump /etc/cron.d/hookonce-backup" % (DUMPS, DUMPS)), "root 700\nroot 600\nroot 644\n")
+        self.assertIn("its newest dump is from", self.hookonce("hookonce", "backup"))
+        self.assertFinding(None)
+        major = str(int(self.sql("SHOW server_version_num")) // 10000)
+        self.assertEqual(re.findall(r"(?:database|pg_dump) version: (\d+)", self.host.run(self.path + "pg_restore -l %s/latest.dump" % DUMPS)), [major] * 2)
+        before = self.files()
+        self.age(72)
+        self.backup("disable")
+        self.assertFinding(None)
+        self.assertEqual((self.files(), self.host.run("find /etc/cron.d /var/lib -maxdepth 1 -name hookonce-backup")), (before, ""))
+
+    def test_cron_dumps_once_a_day_and_catches_up(self):
+        day = time.localtime().tm_yday
+        self.backup("enable")
+        self.assertTrue(self.run_cron_job() == "" or time.localtime().tm_yday != day)
+        self.age(47)
+        self.assertFinding(None)
+        self.age(1)
+        self.assertFinding("warning", "its timer or cron job has finished no dump since")
+        self.host.run("sed -i 's/^43 /* /' /etc/cron.d/hookonce-backup; service cron start")
+        self.addCleanup(self.host.run, "service cron stop")
+        hook.wait_for(lambda: not self.findings(), 180, "cron")
+        self.assertFinding(None)
+
+    def test_a_failure_keeps_every_dump_and_is_reported(self):
+        self.backup("enable")
+        self.host.run("cd %s; for day in 1 2 3 4 5 6 7 8 9; do echo old >2020-01-0${day}T000000Z.dump; done" % DUMPS)
+        before = self.files()
+        self.sql("CREATE DATABASE empty", "DROP DATABASE empty WITH (FORCE)")
+        self.use_database(DATABASE.replace("billing", "empty"))
+        self.assertIn("has no inbox", self.backup("run", code=1))
+        self.assertIn("has no inbox", self.run_cron_job())  # although today has a dump
+        self.use_database(DATABASE)
+        self.assertFinding("ok", "has no inbox")
+        self.age(48)
+        self.assertFinding("warning", "has no inbox")
+        self.assertEqual(self.files(), before)
+        self.host.run("hookonce " + self.findings()[0]["command"])
+        self.assertFinding(None)
+        self.assertEqual(len(self.dumps()), 7)
+        self.assertIn("2020-01-09T000000Z.dump", self.dumps())
+
+    def test_a_first_dump_that_fails_is_seen_at_once_and_later(self):
+        self.use_database(DATABASE.replace("billing", "missing"))
+        self.assertRegex(self.backup("enable", code=1), '(?s)"missing" does not exist.*is enabled, but this dump has failed')
+        self.age(48)
+        self.backup("enable", code=1)
+        self.use_database(DATABASE)
+        self.assertFinding("warning", "does not exist")
+        self.host.path(STATE).write_text("damaged")
+        self.assertFinding("warning", "cannot be read")
+
+    def test_many_dumps_of_one_week_stay(self):
+        self.backup("run")
+        self.host.run("cd %s; for hour in $(seq 10); do touch $(date -ud \"6 days ago $hour hours ago\" +%%FT%%H%%M%%SZ.dump); done" % DUMPS)
+        before = self.dumps()
+        self.backup("run")
+        self.assertLessEqual(set(before), set(self.dumps()))
+        self.assertIn("is disabled", self.backup(""))
+
+    def test_a_full_disk(self):
+        self.host.run("mkdir {0}; mount -t tmpfs -o size=40m,mode=700 tmpfs {0}".format(DUMPS))
+        self.addCleanup(self.host.run, "umount " + DUMPS)
+        self.backup("enable")
+        self.host.run("fallocate -l 38m %s/other" % DUMPS)
+        before = self.files()
+        self.assertIn("is nearly full", self.backup("run", code=1))
+        self.assertEqual(self.files(), before)
+
+    def test_runs_take_turns_and_survive_a_kill(self):
+        self.backup("enable")
+        before, release = self.dumps(), self.hold_dumps()
+        first = self.start("run")
+        self.await_pg_dump("postgres")
+        self.assertIn("another backup command is running", self.backup("run --if-due", code=1))
+        self.host.run("cp pid first.pid")
+        second = self.start("run")
+        self.assertIn("waiting for it", second.stdout.readline())
+        self.host.run("kill -KILL $(cat first.pid)")
+        first.wait()
+        self.assertEqual(self.dumps(), before)
+        release()
+        self.assertEqual(second.wait(), 0)
+        self.assertNotIn("partial", self.files())
+        self.assertRegex(self.backup("verify"), RESTORES)
+
+    def test_the_script_of_the_old_guide_goes_on(self):
+        self.host.run(self.path + OLD_SCRIPT + "/etc/cron.daily/hookonce-backup; cd %s; cp -p day-?.dump day-0.dump; touch -d 2020-01-01 day-*" % DUMPS)
+        before = set(self.files().splitlines())
+        for command in "enable", "verify", "disable":
+            self.backup(command)
+        self.assertLess(before, set(self.files().splitlines()))
+        self.host.run(self.path + "/etc/cron.daily/hookonce-backup")
+
+    def test_a_directory_that_the_services_can_write_is_refused(self):
+        for mistake in "install -d -o hookonce", "install -d -m 770 -g hookonce", "install -d -m 700 /var/lib/hookonce/dumps; ln -s /var/lib/hookonce/dumps":
+            self.host.run("rm -rf {0}; {1} {0}".format(DUMPS, mistake))
+            self.assertIn("other users can change", self.backup("run", code=1), mistake)
+            self.assertEqual(self.files(), "")
+
+    def test_a_server_on_another_host(self):
+        release = self.hold_dumps()
+        self.hide_local_server()
+        self.use_database("postgres://keeper:p%40ss%20word@127.0.0.1/billing?pool=5")
+        run = self.start("enable")
+        self.await_pg_dump("hookonce")
+        self.assertNotRegex(self.host.run("ps -eww -o args"), "p(@|%40)ss")
+        release()
+        self.assertEqual(run.wait(), 0)
+        self.use_database("postgres://hookonce:p%40ss%20word@127.0.0.1/billing")
+        self.assertRegex(self.backup("run", code=1), "(?s)permission denied.*must be able to read every table")
+        self.assertRegex(self.backup("verify"), RESTORES)
+
+    def test_a_pooler(self):
+        """pg_dump goes around it if it can, and otherwise through it only if its sessions are not shared."""
+        def through(mode, code):
+            self.host.path("/etc/pooler.ini").write_text(POOLER % mode)
+            self.host.run("pgbouncer -d -q -u postgres /etc/pooler.ini")
+            try:
+                hook.wait_for(lambda: "accepting" in self.host.run("pg_isready -h 127.0.0.1 -p 6432 -d billing", code=None), 60, "the pooler")
+                said = self.backup("run", code)
+                self.assertIn("public", self.host.run("psql -h 127.0.0.1 -p 6432 billing -Atc 'SHOW search_path'"))
+                return said
+            finally:
+                self.host.run("cd /var/lib/postgresql; pid=$(cat pooler.pid); kill -KILL $pid; rm pooler.pid; tail --pid $pid -s 0.05 -f /dev/null")
+        self.use_database("postgresql://hookonce@127.0.0.1:6432/billing")
+        if not self.host.path("/usr/local/pgsql").is_symlink():  # those programs look for the socket in another directory
+            through("transaction", 0)
+        self.hide_local_server()
+        self.assertIn("a pooler in transaction mode", through("transaction", 1))
+        through("session", 0)
+
+    def test_verify_runs_no_code_as_a_superuser(self):
+        self.sql(CONSTRAINT % "RESET SESSION AUTHORIZATION; RESET ROLE; RAISE 'superuser: %', (SELECT rolsuper FROM pg_roles WHERE rolname = current_user)",
+                 "DROP TABLE extra; DROP FUNCTION checked")
+        self.backup("enable")
+        self.assertRegex(self.backup("verify", code=1), "(?s)superuser: f.*does not restore")
+        self.assertNoScratch()
+
+    def test_verify_restores_the_objects_of_an_application(self):
+        self.sql("""CREATE SCHEMA app; CREATE EXTENSION pageinspect SCHEMA app; CREATE EXTENSION citext;
+                    CREATE TABLE app.users (mail citext UNIQUE); INSERT INTO app.users VALUES ('a@example.org');
+                    ALTER TABLE app.users ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON app.users TO hookonce USING (true);
+                    CREATE FUNCTION app.noted() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END';
+                    CREATE EVENT TRIGGER noted ON ddl_command_end EXECUTE FUNCTION app.noted(); CREATE PUBLICATION everything FOR ALL TABLES""",
+                 "DROP PUBLICATION everything; DROP SCHEMA app CASCADE; DROP EXTENSION citext")
+        self.backup("run")
+        self.assertRegex(self.backup("verify"), RESTORES)
+
+    def test_verify_needs_no_server_and_notices_damage(self):
+        self.backup("enable")
+        self.use_database(DATABASE + "&port=1")
+        self.assertRegex(self.backup("verify"), RESTORES)
+        self.host.run("truncate -s -500 %s/latest.dump" % DUMPS)
+        self.assertIn("does not restore", self.backup("verify", code=1))
+        self.assertNoScratch()
+
+    def test_an_interrupted_verify_cleans_up(self):
+        self.sql(CONSTRAINT % "PERFORM pg_sleep(600)", "DROP TABLE extra; DROP FUNCTION checked")
+        self.backup("enable")
+        for kill in "kill -INT $(cat pid)", "kill -KILL $(pgrep -P $(cat pid))", "kill -KILL $(cat pid)":
+            verify = self.start("verify")
+            hook.wait_for(lambda: self.host.run("pgrep -f '^postgres: verifier .* COPY'", code=None), 120, "the restore")
+            self.assertIn("Permission denied", self.host.run("sudo -u hookonce ls /var/lib/hookonce-backup/scratch", code=2))
+            self.host.run(kill)
+            self.assertNotEqual(verify.wait(), 0)
+            hook.wait_for(lambda: not self.has_scratch_server() and not any(self.host.path("/var/lib/hookonce-backup").glob("scratch/*")), 60, kill)
+        self.run_cron_job()
+        self.assertNoScratch()
+
+    def test_the_guide_creates_a_database_in_an_old_cluster(self):
+        commands = re.findall(r"createdb (?:-h db2 )?(-E .*billing\w*)", guides.read("backup"))
+        self.assertEqual(len(commands), 2)
+        programs = self.sql("SELECT setting FROM pg_config WHERE name = 'BINDIR'")
+        as_postgres = "cd /var/lib/postgresql; sudo -u postgres env LOCPATH=/var/locales PGHOST=%s PGPORT=5499 %s/" % (SOCKETS, programs)
+        self.host.run("mkdir -p /var/locales; localedef -i de_DE -f ISO-8859-1 /var/locales/de_DE")
+        for locale, encoding in ("C", "SQL_ASCII"), ("de_DE", "LATIN1"):
+            self.host.run("{0}initdb --no-sync --locale {1} {1}\n{0}pg_ctl -D {1} -l {1}.log -o '-k {2}' start".format(as_postgres, locale, SOCKETS))
+            self.host.run("".join("%screatedb %s\n" % (as_postgres, command) for command in commands))
+            listed = self.host.run("{0}psql -Atl\n{0}pg_ctl -D {1} -m immediate stop".format(as_postgres, locale))
+            self.assertEqual(re.findall(r"(?m)^(?:billing\w*|template0)\|postgres\|(\w+)", listed), ["UTF8", "UTF8", encoding])
