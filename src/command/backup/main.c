@@ -30,7 +30,7 @@ static enum status require_root(struct command *c)
 }
 
 /* Takes the lock, which lasts until the process exits, and cleans up after a killed run. A hung
- * run must not collect scheduled ones behind it, so those do not wait. */
+ * run must not collect scheduled ones behind it, so those do not wait, but get ST_REFUSED. */
 static enum status begin(bool waits)
 {
     const int lock = open(LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -39,8 +39,10 @@ static enum status begin(bool waits)
         return cmd_fail(ST_IO, LOCK ": %s", strerror(errno));
     if (flock(lock, LOCK_EX | LOCK_NB) != 0) {
         cmd_warn("another backup command is running%s", waits ? "; waiting for it" : "");
-        if (!waits || flock(lock, LOCK_EX) != 0)
+        if (!waits)
             return ST_REFUSED;
+        if (flock(lock, LOCK_EX) != 0)
+            return cmd_fail(ST_IO, LOCK ": %s", strerror(errno));
     }
     stop_install();
     umask(022);
@@ -97,6 +99,8 @@ static enum status run(struct command *c)
     struct backup_state state = {0};
     enum status status = begin(!scheduled);
 
+    if (status == ST_REFUSED) /* the next hour's run tries again */
+        return ST_OK;
     if (status == ST_OK && scheduled)
         status = expect_dumps(&state);
     if (status != ST_OK || (is_today((time_t)state.dumped_at) && state.error[0] == '\0'))

@@ -12,10 +12,10 @@ fail() {
 # Lists the installations that have a program, as "MAJOR DIRECTORY", oldest first.
 installations() { # PROGRAM
     for path in /usr/lib/postgresql/*/bin /usr/pgsql-*/bin /usr/local/pgsql/bin /usr/local/bin /usr/bin; do
-        path=$(readlink -f "$path/pg_dump") || continue
+        path=$(readlink -f "$path/$1") || continue
         path=${path%/*}
-        [ -x "$path/pg_dump" ] && [ -x "$path/$1" ] || continue
-        echo "$("$path/pg_dump" --version | sed 's/^[^0-9]*\([0-9]*\).*/\1/') $path"
+        [ -x "$path/$1" ] || continue # also skips Debian's links to pg_wrapper
+        echo "$("$path/$1" --version | sed 's/^[^0-9]*\([0-9]*\).*/\1/') $path"
     done | sort -n
 }
 

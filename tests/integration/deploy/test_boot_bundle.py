@@ -45,6 +45,13 @@ API = """
 mkdir -p /srv/api/v1; echo "$1" >/srv/api/v1/events; systemd-run php -S 127.0.0.1:3001 -t /srv/api
 timeout 60 php -r 'while (!@fsockopen("127.0.0.1", 3001)) usleep(100000);'
 """
+# The dump gets heartbeats that are a day old, and no later response. Nothing looks at the database meanwhile.
+DUMP_OF_YESTERDAY = """
+shift_heartbeats() { sudo -u postgres psql billing -c "UPDATE webhook_responders SET seen_at = seen_at + '$1'; DELETE FROM webhook_answers"; }
+systemctl stop hookonce-alerts.timer hookonce-alerts.service; systemctl kill -s STOP 'hookonce-fcgi@*'
+shift_heartbeats '-1 day'; hookonce backup run; shift_heartbeats '1 day'
+systemctl kill -s CONT 'hookonce-fcgi@*'; systemctl start hookonce-alerts.timer
+"""
 LATEST, BACKUP_STATE = "/var/backups/hookonce/latest.dump", "var/lib/hookonce-backup/state"
 
 
@@ -210,14 +217,12 @@ class Bundle(unittest.TestCase):
 
     def check_restore(self, mails):
         """The dump has old heartbeats, and lacks an event. Only the guide's step 4 asks for an API key."""
-        self.as_root("""systemctl stop hookonce-alerts.timer; systemctl kill -s STOP 'hookonce-fcgi@*'
-            sudo -u postgres psql billing -c "UPDATE webhook_responders SET seen_at = seen_at - interval '1 day'; DELETE FROM webhook_answers"
-            hookonce backup run; systemctl kill -s CONT 'hookonce-fcgi@*'""")
+        self.as_root(DUMP_OF_YESTERDAY)
         self.check_works("www-data")
         lost = {**json.loads(hook.event(self.sent[-1], "customer.created", {"id": "cus_1"})), "object": "event", "created": int(time.time())}
         stop, restore, rename, reconcile, start = guides.blocks("backup", "hookonce's database was restored or rebuilt")
         self.host.run("cd /\n" + stop + restore.replace("billing.dump", LATEST) + rename)
-        self.assertNotIn("responder_down", self.host.run("sudo hookonce causes; sudo systemctl start hookonce-alerts hookonce-alerts.timer", code=None))
+        self.assertNotIn("responder_down", self.host.run("sudo hookonce causes; sudo systemctl start hookonce-alerts", code=None))
         self.as_root(API, shlex.quote(json.dumps({"has_more": False, "data": [lost]})))
         create, name = guides.blocks("missed-events", "Give hookonce an API key")
         self.host.run(create.replace("sudoedit", "echo rk_live_1 | sudo tee"))

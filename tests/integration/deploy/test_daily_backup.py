@@ -236,7 +236,7 @@ class DailyBackup(unittest.TestCase):
         before, release = self.dumps(), self.hold_dumps()
         first = self.start("run")
         self.await_pg_dump("postgres")
-        self.assertIn("another backup command is running", self.backup("run --if-due", code=1))
+        self.assertIn("another backup command is running", self.backup("run --if-due"))
         self.host.run("cp pid first.pid")
         second = self.start("run")
         self.assertIn("waiting for it", second.stdout.readline())
