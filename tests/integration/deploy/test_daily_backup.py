@@ -315,7 +315,9 @@ class DailyBackup(unittest.TestCase):
         self.backup("enable")
         self.use_database(DATABASE + "&port=1")
         self.assertRegex(self.backup("verify"), RESTORES)
-        self.host.run("truncate -s -500 %s/latest.dump" % DUMPS)
+        dump = self.host.path(DUMPS, self.dumps()[-1])
+        whole = dump.read_bytes()
+        dump.write_bytes(whole[:whole.index(b"\0\0\0x\x9c") + 8])  # within the first table's compressed rows
         self.assertIn("does not restore", self.backup("verify", code=1))
         self.assertNoScratch()
 
