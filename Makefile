@@ -239,6 +239,8 @@ CONF_FILES = $(wildcard httpd-conf/*.* httpd-conf/systemd/* httpd-conf/monitorin
 GUIDES = $(sort $(shell find src/doc -type f ! -name '*.pyc'))
 SDK_PAGES = $(wildcard src/sdk/*.md src/sdk/*/*.md)
 sdk_files = $(sort $(shell find $(B)/sdk/$(1) -type f 2>/dev/null))
+SVDIR = $(PREFIX)/share/hookonce/sv
+SERVICES = $(notdir $(wildcard httpd-conf/sv/hookonce-*))
 CLUSTER_CODE = $(wildcard httpd-conf/cluster/*.py httpd-conf/cluster/*.sql)
 PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGIDIR)/hookonce.fcgi \
 	755:$(B)/hookonce-page.cgi:$(FCGIDIR)/hookonce-page.cgi \
@@ -258,6 +260,9 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	$(foreach f,$(wildcard db/examples/*.py),755:$(f):$(DOCDIR)/$(f)) \
 	$(foreach f,$(CONF_FILES),644:$(f):$(DOCDIR)/httpd-conf/$(notdir $(f))) \
 	755:httpd-conf/spawn-fcgi.sh:$(FCGIDIR)/spawn-fcgi.sh \
+	755:httpd-conf/sv/run-part.sh:$(FCGIDIR)/run-part.sh \
+	$(foreach s,$(SERVICES),755:httpd-conf/sv/$(s)/run:$(SVDIR)/$(s)/run 755:httpd-conf/sv/log.sh:$(SVDIR)/$(s)/log/run) \
+	$(foreach s,responder dashboard,755:httpd-conf/sv/reload.sh:$(SVDIR)/hookonce-$(s)/control/h) \
 	$(foreach f,$(UNITS),644:$(f):$(UNITDIR)/$(notdir $(f))) \
 	644:httpd-conf/systemd/hookonce.sysusers:$(SYSUSERSDIR)/hookonce.conf
 REAL_NAMES = sed -f httpd-conf/packaging/guide-links.sed \
@@ -294,7 +299,7 @@ uninstall: sdk ## remove the installed files (use the same PREFIX)
 	@$(RESTORE_OWNER)
 	@for place in $(PLACES); do rm -f $(STAGE)$${place##*:}; done
 	@rm -f $(STAGE)$(SDKDIR)/hookonce-*[0-9].[0-9]*
-	@find $(STAGE)$(DOCDIR)/guides $(STAGE)$(DOCDIR)/sdk -type d -empty -delete 2>/dev/null || true
+	@find $(STAGE)$(DOCDIR)/guides $(STAGE)$(DOCDIR)/sdk $(STAGE)$(SVDIR) -type d -empty -delete 2>/dev/null || true
 	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR) $(FCGIDIR) \
 		$(SDKDIR) $(PREFIX)/share/hookonce; do \
 		rmdir $(STAGE)$$folder 2>/dev/null || true; done

@@ -243,7 +243,8 @@ check-roles: $(B)/roles.sql
 # Word splitting is intentional (SC2046).
 check-scripts:
 	shellcheck -S warning -e SC2046 .ci/run tests/*.sh tests/*/*.sh httpd-conf/*.sh httpd-conf/*.init httpd-conf/cluster/*.sh httpd-conf/container/*.sh \
-		httpd-conf/packaging/*.sh httpd-conf/packaging/*/*.sh src/sdk/*.sh src/sdk/*/*.sh src/command/*/*.sh
+		httpd-conf/sv/*.sh httpd-conf/sv/*/run httpd-conf/packaging/*.sh httpd-conf/packaging/*/*.sh src/sdk/*.sh src/sdk/*/*.sh \
+		src/command/*/*.sh
 	flake8
 
 check-mutants: lint-deps

@@ -403,6 +403,8 @@ int64_t conf_retention_seconds(const char *text) MUST_CHECK;
 void conf_retention_text(int64_t seconds, struct buf *out);
 /* Returns whether the configuration file, or a secret file that was read, has changed. */
 bool conf_changed(const struct conf *conf) MUST_CHECK;
+/* Returns the path of the n-th of those files, counting from 0; NULL after the last. */
+const char *conf_file_at(const struct conf *conf, int n) MUST_CHECK;
 /* Returns whether every env:NAME that was resolved while loading has the same value for this
  * request. If not, the request needs a configuration of its own. */
 bool conf_variables_match(const struct conf *conf, const struct conf_lookup *lookup) MUST_CHECK;

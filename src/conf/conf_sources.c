@@ -65,6 +65,15 @@ static bool same_file(const struct stat *a, const struct stat *b)
            memcmp(&a->st_ctim, &b->st_ctim, sizeof(a->st_ctim)) == 0;
 }
 
+const char *conf_file_at(const struct conf *conf, int n)
+{
+    const struct conf_file *file = conf->files;
+
+    while (file != NULL && n-- > 0)
+        file = file->next;
+    return file != NULL ? file->path : NULL;
+}
+
 bool conf_changed(const struct conf *conf)
 {
     for (const struct conf_file *file = conf->files; file != NULL; file = file->next) {

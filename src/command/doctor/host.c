@@ -60,7 +60,8 @@ static void check_socket(struct doctor *d, const struct web_server *server,
     if (access(socket, F_OK) != 0 && errno == ENOENT && web_server_uses(server, snippet, socket))
         doctor_report(d, DOCTOR_FAILED, "services",
                       "%s passes requests to %s, which does not exist: %s", server->unit, socket,
-                      service_command(SERVICE_START, unit, true, start));
+                      supervisor_is_in_use() ? "have your supervisor start it"
+                                             : service_command(SERVICE_START, unit, true, start));
 }
 
 static void check_web_server(struct doctor *d, const struct web_server *configured)
@@ -79,8 +80,8 @@ static void check_web_server(struct doctor *d, const struct web_server *configur
         fail_disabled(d, "web server", server->unit);
     else if (configured == NULL)
         doctor_report(d, DOCTOR_NOTE, "web server",
-                      "the configuration of %s does not mention hookonce. " WEB_ROUTING_STEPS,
-                      server->unit);
+                      "the configuration of %s does not mention hookonce. %s", server->unit,
+                      WEB_ROUTING_STEPS("", ""));
     else if (service_is_running(server->unit))
         doctor_report(d, DOCTOR_OK, "web server", "%s is running and enabled", server->unit);
     else
@@ -138,7 +139,7 @@ static void check_scripts(struct doctor *d)
     static const char *const names[] = {"postgresql", "hookonce", "cron"};
     const bool has_jobs = access(SETUP_CRON_FILE, F_OK) == 0;
 
-    if (service_is_stopped("hookonce"))
+    if (service_is_stopped("hookonce") && !supervisor_is_in_use())
         fail_stopped(d, "services", "hookonce", "the web server cannot reach it");
     d->has_cron = has_jobs && !service_is_stopped("cron");
     if (has_jobs && !d->has_cron)

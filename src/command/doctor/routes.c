@@ -86,7 +86,7 @@ static void check_route(struct doctor *d, const struct conf *conf, const struct 
             d, exact && !survey.restricted ? DOCTOR_FAILED : DOCTOR_NOTE, "route",
             "the web server does not pass %s on to hookonce at %s. %s%sSee \"Which URLs hookonce takes\" in %s",
             path, survey.others, survey.down ? "Check that the responder runs. " : "",
-            ADVICE(WEB_ROUTING_STEPS ". ", ""), installed_guide("deploy/servers.md", guide));
+            ADVICE(WEB_ROUTING_STEPS("", ". "), ""), installed_guide("deploy/servers.md", guide));
 }
 
 /* Returns the length of base_url without an endpoint's path at its end; 0 if it has none. */

@@ -68,10 +68,10 @@ static const char *explain(const struct web_response *response, enum peculiarity
     if (peculiarity == PECULIAR_TEXT && response->code != 429 && response->code < 502)
         return FIREWALL;
     if (response->code == 404)
-        return ADVICE(NOT_ROUTED ". " WEB_ROUTING_STEPS ". " USE_CGI_BIN,
+        return ADVICE(WEB_ROUTING_STEPS(NOT_ROUTED ". ", ". " USE_CGI_BIN),
                       NOT_ROUTED ": see the guide Installation. " USE_CGI_BIN);
     if (response->code == 405) /* a static page has got the POST */
-        return ADVICE(NOT_ROUTED ". " WEB_ROUTING_STEPS ". On shared hosting, " NO_CGI, NO_CGI);
+        return ADVICE(WEB_ROUTING_STEPS(NOT_ROUTED ". ", ". On shared hosting, " NO_CGI), NO_CGI);
     for (size_t i = 0; i < ARRAY_LEN(meanings); i++)
         if (meanings[i].code == response->code)
             return meanings[i].says;
@@ -93,7 +93,7 @@ const char *server_error_routing_advice(const struct web_response *response)
     /* These are a site's redirect, and its protection against unknown hosts or CSRF. */
     const bool fits = response->code / 100 == 3 || response->code == 400 || response->code == 403;
 
-    return fits ? "this also happens if " NOT_ROUTED ". " WEB_ROUTING_STEPS : NULL;
+    return fits ? WEB_ROUTING_STEPS("this also happens if " NOT_ROUTED ". ", "") : NULL;
 }
 
 bool server_error_program(const struct web_response *response)

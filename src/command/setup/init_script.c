@@ -1,17 +1,22 @@
-/* A server without systemd: the init script that runs spawn-fcgi, and the cron jobs. */
+/* A server without hookonce's systemd units: the init script that runs spawn-fcgi, and the cron
+ * jobs. */
 #include "setup.h"
 
 #include "cli/cmd.h"
 #include "cli/installed.h"
 #include "common/text.h"
 #include "service.h"
+#include "supervisor.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define EXPORT_USER  "export HOOKONCE_USER="
 #define EXPORT_GROUP "export HOOKONCE_WEB_GROUP="
+#define WORKER_JOB   "* * * * *  hookonce  hookonce worker "
 
 static const struct shipped_file {
     const char *source, *path, *purpose;
@@ -19,10 +24,10 @@ static const struct shipped_file {
     const char *before, *after; /* what surrounds the user's name */
     bool for_shell;             /* a shell reads the name, and the web server's group */
 } files[] = {
-    {"hookonce.init", SETUP_INIT_SCRIPT, "which runs hookonce under spawn-fcgi", 0755,
-     "export HOOKONCE_USER=", "\n", true},
-    {"hookonce.cron", SETUP_CRON_FILE, "for retries, alerts and the nightly purge", 0644, "*  ",
-     "  ", false},
+    {"hookonce.init", SETUP_INIT_SCRIPT, "which runs hookonce under spawn-fcgi", 0755, EXPORT_USER,
+     "\n", true},
+    {"hookonce.cron", SETUP_CRON_FILE, "for periodic work such as alerts and the nightly purge",
+     0644, "*  ", "  ", false},
 };
 
 static const struct {
@@ -37,8 +42,13 @@ bool setup_uses_scripts(const struct setup *s)
 {
     char path[CONF_PATH_MAX];
 
-    return s->root && !s->named && service_has_scripts() &&
+    return s->root && !s->named && !s->supervised && service_has_scripts() &&
            installed_file(SNIPPET_EXAMPLES, files[0].source, path);
+}
+
+bool setup_uses_run_scripts(const struct setup *s)
+{
+    return s->supervised && supervisor_has_scripts();
 }
 
 const char *setup_start_obstacle(const struct setup *s)
@@ -47,6 +57,8 @@ const char *setup_start_obstacle(const struct setup *s)
         return "root";
     if (s->named)
         return "the configuration /etc/hookonce.conf";
+    if (s->supervised)
+        return "a host on which no other supervisor runs hookonce";
     if (service_has_systemd() && !service_is_installed("hookonce.target"))
         return "hookonce's systemd units, which the server bundle or make install adds";
     if (service_has_systemd() || setup_uses_scripts(s))
@@ -56,8 +68,11 @@ const char *setup_start_obstacle(const struct setup *s)
 
 bool setup_lacks_packages(const struct setup *s, char names[SETUP_PACKAGES_MAX])
 {
+    const bool needed =
+        setup_uses_scripts(s) || (setup_uses_run_scripts(s) && access("/usr/bin/apt", X_OK) == 0);
+
     names[0] = '\0';
-    for (size_t i = 0; setup_uses_scripts(s) && i < ARRAY_LEN(packages); i++) {
+    for (size_t i = 0; needed && i < ARRAY_LEN(packages); i++) {
         const size_t len = strlen(names);
 
         if (access(packages[i].file, X_OK) != 0)
@@ -83,7 +98,8 @@ static enum status name_web_group(const struct setup *s, struct buf *script, con
     return status;
 }
 
-/* Copies a shipped file, with the programs' user in place of hookonce. */
+/* Copies a shipped file, with the programs' user in place of hookonce. The run scripts have a
+ * worker and a dispatcher, so with them, the cron job that replaces those is commented out. */
 static enum status copy(const struct setup *s, const struct shipped_file *file)
 {
     char source[CONF_PATH_MAX], from[USER_NAME_MAX + 32];
@@ -100,6 +116,8 @@ static enum status copy(const struct setup *s, const struct shipped_file *file)
         buf_text(&to, s->user);
     buf_text(&to, file->after);
     status = cmd_read(source, &text);
+    if (status == ST_OK && s->supervised)
+        status = snippet_edit(&text, WORKER_JOB, "#" WORKER_JOB, source);
     if (status == ST_OK)
         status = buf_failed(&to) ? ST_NOMEM : snippet_edit(&text, from, to.data, source);
     if (status == ST_OK && file->for_shell)
@@ -117,6 +135,8 @@ enum status setup_scripts(const struct setup *s)
 
     for (const struct shipped_file *f = files; status == ST_OK && f < files + ARRAY_LEN(files);
          f++) {
+        if (s->supervised && strcmp(f->path, SETUP_INIT_SCRIPT) == 0)
+            continue;
         if (access(f->path, F_OK) == 0)
             setup_kept("%s", f->path);
         else if (s->dry || (status = copy(s, f)) == ST_OK)
@@ -126,5 +146,85 @@ enum status setup_scripts(const struct setup *s)
     if (status == ST_OK && access("/dev/log", F_OK) != 0)
         setup_report("note", "their output goes to syslog, which is not running: sudo apt install "
                              "inetutils-syslogd");
+    return status;
+}
+
+/* These return where a line names the services' user, or NULL. */
+
+static const char *user_in_script(const char *line)
+{
+    return strncmp(line, EXPORT_USER, strlen(EXPORT_USER)) == 0 ? line + strlen(EXPORT_USER) : NULL;
+}
+
+/* A job may be commented out. Its schedule has five fields, or is a word such as @daily. */
+static const char *user_in_job(const char *line)
+{
+    const char *at = line + strspn(line, "# \t");
+
+    if (*at != '@' && *at != '*' && !isdigit((unsigned char)*at))
+        return NULL;
+    for (int fields = *at == '@' ? 1 : 5; fields > 0; fields--) {
+        at += strcspn(at, " \t\n");
+        at += strspn(at, " \t");
+    }
+    return at;
+}
+
+static const struct naming_file {
+    const char *path;
+    const char *(*find_user)(const char *line);
+    void (*write_name)(struct buf *out, const char *name);
+} naming_files[] = {
+    {SETUP_INIT_SCRIPT, user_in_script, text_shell_word},
+    {SETUP_CRON_FILE, user_in_job, buf_text},
+};
+
+static void rename_lines(const struct naming_file *file, const char *text, const struct buf *old,
+                         const char *new, struct buf *out)
+{
+    while (*text != '\0') {
+        const char *user = file->find_user(text), *end = text + strcspn(text, "\n");
+
+        end += *end == '\n';
+        if (user != NULL && strcspn(user, " \t\n") == old->len &&
+            strncmp(user, old->data, old->len) == 0) {
+            buf_add(out, text, (size_t)(user - text));
+            file->write_name(out, new);
+            text = user + old->len;
+        }
+        buf_add(out, text, (size_t)(end - text));
+        text = end;
+    }
+}
+
+static enum status rename_in(const struct setup *s, const struct naming_file *file,
+                             const char *previous)
+{
+    struct buf text, old, renamed;
+    enum status status = cmd_read(file->path, &text);
+
+    buf_init(&old, CONF_PATH_MAX);
+    buf_init(&renamed, INT32_MAX);
+    file->write_name(&old, previous);
+    if (status == ST_OK)
+        status = buf_status(&old, ST_NOMEM);
+    if (status == ST_OK && text.len > 0) {
+        rename_lines(file, text.data, &old, s->user, &renamed);
+        status = setup_write_public(s, file->path, &renamed);
+    }
+    buf_release(&text);
+    buf_release(&old);
+    buf_release(&renamed);
+    return status;
+}
+
+enum status setup_rename_user(const struct setup *s, const char *previous)
+{
+    enum status status = ST_OK;
+
+    for (size_t i = 0; status == ST_OK && i < ARRAY_LEN(naming_files); i++) {
+        if (access(naming_files[i].path, F_OK) == 0)
+            status = rename_in(s, &naming_files[i], previous);
+    }
     return status;
 }

@@ -9,6 +9,7 @@
 #include "provider/credential.h"
 #include "service.h"
 #include "setup.h"
+#include "supervisor.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -565,32 +566,35 @@ static enum status take_conf(const struct command *c, struct setup *s, struct in
 }
 
 /* Chooses the user that the programs run as. For root, that is the user who can already read the
- * existing configuration. Another user is rejected, because the files can be private to only
- * one. */
+ * existing configuration. The files can be private to only one, so another user needs --start,
+ * which moves them. */
 static enum status take_user(const struct command *c, struct setup *s, struct inputs *in)
 {
     const char *wanted = c->value[USER];
+    const bool has_user = s->root && user_of_file(s->conf, in->user);
 
     s->user_given = wanted != NULL;
-    if (!s->root)
-        s->user = wanted != NULL ? wanted : user_name(in->user);
-    else if (!user_of_file(s->conf, in->user))
-        s->user = wanted != NULL ? wanted : "hookonce";
+    if (wanted != NULL)
+        s->user = wanted;
+    else if (!s->root)
+        s->user = user_name(in->user);
     else
-        s->user = in->user;
-    return !s->root || wanted == NULL || strcmp(wanted, s->user) == 0
-               ? ST_OK
-               : cmd_fail(
-                     ST_USAGE,
-                     "%s belongs to the user %s: omit --user, or first chgrp the file and its secret files",
-                     s->conf, s->user);
+        s->user = has_user ? in->user : "hookonce";
+    if (!has_user || s->start || strcmp(s->user, in->user) == 0)
+        return ST_OK;
+    return cmd_fail(ST_USAGE, "%s belongs to the user %s: omit --user, or %s", s->conf, in->user,
+                    setup_start_obstacle(s) == NULL ? "add --start to move the services"
+                                                    : "first chgrp the file and its secret files");
 }
 
 /* Returns whether a forward would wait for cron unless the responder sends it. With a sink of type
  * exec, drain would turn off the sandbox; with one of type stdout, it sends nothing. */
 static bool needs_drain(const struct setup *s, const struct conf *conf)
 {
-    if (s->forward == NULL || (s->root && !setup_uses_scripts(s)))
+    const bool may_use_cron =
+        !s->root || setup_uses_scripts(s) || (s->supervised && !setup_uses_run_scripts(s));
+
+    if (s->forward == NULL || !may_use_cron)
         return false;
     return conf == NULL || (!conf_given_global(conf, "drain") && !conf_has_sink(conf, SINK_EXEC) &&
                             !conf_has_sink(conf, SINK_STDOUT) && !setup_has_dispatcher(s, conf));
@@ -663,7 +667,8 @@ static enum status finish(const struct command *c, struct setup *s, const struct
         s->start = agrees_to_start(c, s, conf);
     status = setup_socket_group(s);
     /* Cron obeys a new file at once, and an existing installation may have jobs of its own. */
-    if (status == ST_OK && setup_uses_scripts(s) && (s->start || conf == NULL))
+    if (status == ST_OK && (setup_uses_scripts(s) || setup_uses_run_scripts(s)) &&
+        (s->start || conf == NULL))
         status = setup_scripts(s);
     if (status == ST_OK && s->start)
         status = setup_start(s);
@@ -712,10 +717,25 @@ static void list_endpoints(const struct command *c, const struct conf *conf)
         names_warn(NAMES_ENDPOINT, conf, c->value[ENDPOINT]);
 }
 
+static enum status refuse_supervised(void)
+{
+    const char *socket = supervisor_socket();
+
+    if (socket != NULL)
+        return cmd_fail(ST_USAGE,
+                        "%s is in use by a process that setup has not started, such as your own "
+                        "supervisor's: omit --start, or stop that process first",
+                        socket);
+    return cmd_fail(ST_USAGE, SUPERVISOR_SCRIPTS " runs hookonce under your own supervisor: omit "
+                                                 "--start, or remove those directories first");
+}
+
 static enum status check_start(const struct setup *s)
 {
     char packages[SETUP_PACKAGES_MAX];
 
+    if (s->supervised)
+        return refuse_supervised();
     if (setup_start_obstacle(s) != NULL)
         return cmd_fail(ST_USAGE, "--start needs %s: %somit it, and setup prints what to start",
                         setup_start_obstacle(s), s->root ? "" : "run the command with sudo; or ");
@@ -743,6 +763,7 @@ static enum status setup_run(struct command *c)
     setup.rule = c->value[RULE];
     setup.start = c->value[START] != NULL;
     status = take_conf(c, &setup, &inputs);
+    setup.supervised = setup.root && !setup.named && supervisor_is_in_use();
     if (status == ST_OK && setup.start)
         status = check_start(&setup);
     if (status == ST_OK)

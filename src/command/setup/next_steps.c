@@ -4,11 +4,14 @@
 #include "cli/installed.h"
 #include "common/text.h"
 #include "service.h"
+#include "supervisor.h"
 
 #include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+
+#define SUPERVISOR_SECTION "Run under your own supervisor"
 
 static void print_enabling(const struct setup *s, const struct snippet *snippet)
 {
@@ -77,16 +80,33 @@ static void print_script_steps(void)
     print_command(SERVICE_START, "cron");
 }
 
-static void print_supervisor_steps(const struct setup *s)
+static void print_supervisor_advice(const struct setup *s)
 {
-    const bool other = strcmp(s->user, "hookonce") != 0;
-    char path[CONF_PATH_MAX];
+    char guide[CONF_PATH_MAX];
 
-    printf("   sudo %s%s%s%s, and hookonce worker, from your init system\n",
-           other ? "HOOKONCE_USER=" : "", other ? s->user : "", other ? " " : "",
-           installed_file("lib/hookonce", "spawn-fcgi.sh", path) ? path : "spawn-fcgi.sh");
-    if (s->login != NULL)
-        puts("   the same script with the argument dashboard");
+    printf("   give the run scripts to your init system: see \"" SUPERVISOR_SECTION "\" in\n"
+           "   %s\n",
+           installed_guide("deploy/servers.md", guide));
+    if (s->named && strcmp(s->user, "hookonce") != 0)
+        printf("   export HOOKONCE_USER=%s in those scripts\n", s->user);
+}
+
+static void print_run_script_steps(const struct setup *s)
+{
+    char guide[CONF_PATH_MAX], group[USER_NAME_MAX];
+
+    if (supervisor_socket() == NULL) {
+        if (strcmp(setup_web_group(s, group), WEB_GROUP) != 0)
+            printf("   set HOOKONCE_WEB_GROUP=%s in " SUPERVISOR_SCRIPTS "/run\n", group);
+        puts("   sudo ln -s " SUPERVISOR_SCRIPTS
+             " /etc/service   # or your supervisor's directory");
+    }
+    if (access(SETUP_CRON_FILE, F_OK) != 0 && !s->dry)
+        printf("   install the cron jobs for alerts and the purge: see \"" SUPERVISOR_SECTION
+               "\" in\n   %s\n",
+               installed_guide("deploy/servers.md", guide));
+    else if (service_is_disabled("cron"))
+        print_command(SERVICE_START, "cron");
 }
 
 /* Says how to start the programs on the host. The shipped files start them as hookonce, with
@@ -100,12 +120,16 @@ static void print_start_steps(const struct setup *s, const struct conf *conf)
     if (!s->root)
         printf("   configure the web server for hookonce.fcgi, and cron for the worker: see %s\n",
                installed_guide("deploy/servers.md", path));
+    else if (setup_uses_run_scripts(s))
+        print_run_script_steps(s);
+    else if (s->supervised)
+        puts("   hookonce itself reads the changed configuration");
     else if (service_has_systemd())
         print_unit_steps(s);
     else if (setup_uses_scripts(s))
         print_script_steps();
     else
-        print_supervisor_steps(s);
+        print_supervisor_advice(s);
     if (s->named)
         printf("   (non-default configuration file: in the web server, set HOOKONCE_CONF to\n"
                "   %s for this site, and run hookonce worker --config %s)\n",
@@ -119,6 +143,9 @@ static void print_dispatcher_steps(const struct setup *s, const struct conf *con
     const char *option = s->named ? " --config " : "", *file = s->named ? s->conf : "";
     char program[CONF_PATH_MAX];
 
+    if (setup_uses_run_scripts(s) ||
+        (s->supervised && conf != NULL && setup_has_dispatcher(s, conf)))
+        return;
     if (s->root) {
         printf("   Forwarding needs a dispatcher:\n"
                "   hookonce dispatch%s%s, as %s, from your init system\n",
@@ -167,7 +194,7 @@ static void print_preparations(const struct setup *s)
     const char *path = s->path;
 
     if (s->server != NULL && s->root && !setup_routes(s, path))
-        printf("   (%s routes only /webhooks: add %s there)\n", s->server->responder.file, path);
+        printf("   (%s does not route %s: add it there)\n", s->server->responder.file, path);
     if (setup_lines_to_complete(s)[0] != '\0')
         printf("   Complete these lines in %s first:\n%s", s->conf, setup_lines_to_complete(s));
 }
@@ -239,6 +266,14 @@ static void print_once_step(const struct setup *s, int number)
            number, s->name, installed_guide("start/exactly-once.md", path));
 }
 
+static bool is_running(const struct setup *s)
+{
+    if (s->supervised)
+        return supervisor_socket() != NULL;
+    return setup_start_obstacle(s) == NULL &&
+           service_is_running(service_has_systemd() ? "hookonce.target" : "hookonce");
+}
+
 void setup_print_next_steps(const struct setup *s, const struct conf *conf)
 {
     const bool can_start = setup_start_obstacle(s) == NULL;
@@ -255,11 +290,8 @@ void setup_print_next_steps(const struct setup *s, const struct conf *conf)
     if (setup_lacks_packages(s, packages))
         printf("%d. Install the missing packages:\n   sudo apt install %s\n", number++, packages);
     if (!s->start) {
-        const bool runs =
-            can_start && service_is_running(service_has_systemd() ? "hookonce.target" : "hookonce");
-
         printf("%d. %s%s:\n", number++,
-               runs ? "hookonce is running. Apply any changes" : "Start the services",
+               is_running(s) ? "hookonce is running. Apply any changes" : "Start the services",
                can_start ? " with sudo hookonce setup --start, or by hand" : "");
         print_start_steps(s, conf);
     }

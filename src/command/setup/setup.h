@@ -37,6 +37,7 @@ struct setup {
     bool user_given;  /* by --user */
     const char *conf; /* the configuration's path */
     bool named;       /* the programs read conf only if HOOKONCE_CONF names it */
+    bool supervised;  /* the administrator's own supervisor runs them (supervisor.h) */
     const char *name; /* the endpoint's name; NULL: no endpoint is set up */
     const char *path;
     const char *forward;                  /* the application's URL; NULL: none */
@@ -173,8 +174,22 @@ bool setup_find_failed_socket(char message[SETUP_MESSAGE_MAX]) MUST_CHECK;
 bool setup_uses_scripts(const struct setup *s) MUST_CHECK;
 /* Returns whether packages that those need are missing, and writes their names. */
 bool setup_lacks_packages(const struct setup *s, char names[SETUP_PACKAGES_MAX]) MUST_CHECK;
-/* Writes the init script and the cron jobs, unless they exist. */
+/* Writes the init script and the cron jobs, unless they exist. With the run scripts, writes only
+ * the cron jobs that those leave undone. */
 enum status setup_scripts(const struct setup *s) MUST_CHECK;
+/* Returns whether the administrator's supervisor runs hookonce with the shipped run scripts. */
+bool setup_uses_run_scripts(const struct setup *s) MUST_CHECK;
+/* Replaces the previous user with s->user in the init script and the cron jobs. */
+enum status setup_rename_user(const struct setup *s, const char *previous) MUST_CHECK;
+
+/* Returns whether --user names another user than the installation has, and writes that one. */
+bool setup_previous_user(const struct setup *s, char name[USER_NAME_MAX]) MUST_CHECK;
+/* Fails if s->user would lack a secret or the database after a move. Changes nothing. */
+enum status setup_check_move(const struct setup *s, const struct conf *conf,
+                             const char *previous) MUST_CHECK;
+/* Gives the previous user's files and state to s->user. The services must be stopped. */
+enum status setup_move(const struct setup *s, const struct conf *conf,
+                       const char *previous) MUST_CHECK;
 
 /* Returns why setup cannot manage the services, as what it needs, such as "root"; NULL: it can. */
 const char *setup_start_obstacle(const struct setup *s) MUST_CHECK;

@@ -9,6 +9,10 @@
 #include <string.h>
 #include <unistd.h>
 
+/* The shipped patterns exclude the dashboard with this. The package's copies lack it, because dpkg
+ * would ask about a changed file wherever setup has edited it. */
+#define NOT_DASHBOARD "(?!/hookonce/dashboard(/|$))"
+
 enum { TEXT_MAX = 1 << 20 };
 
 /* Replaces every occurrence, and returns whether there was one. */
@@ -90,18 +94,27 @@ static enum status make_exact(struct snippet *snippet, const char *path)
     return buf_status(&snippet->text, ST_NOMEM);
 }
 
+static bool has_text(const struct snippet *snippet, const struct buf *text)
+{
+    return snippet->text.len > 0 && strcmp(snippet->text.data, text->data) == 0;
+}
+
 static enum status load_example(struct snippet *snippet, const struct web_server *server)
 {
     char path[CONF_PATH_MAX];
     struct buf example;
+    bool is_copy;
     enum status status;
 
     if (!has_directory(snippet->kind) ||
         !installed_file(SNIPPET_EXAMPLES, snippet->kind->source, path))
         return ST_OK;
     status = cut_example(server, path, &example);
-    if (status != ST_OK ||
-        (snippet->text.len > 0 && strcmp(snippet->text.data, example.data) != 0)) {
+    is_copy = status == ST_OK && has_text(snippet, &example);
+    replace(&example, NOT_DASHBOARD, "");
+    if (status == ST_OK)
+        status = buf_status(&example, ST_NOMEM);
+    if (status != ST_OK || (snippet->text.len > 0 && !is_copy && !has_text(snippet, &example))) {
         buf_release(&example);
         return status;
     }
@@ -166,6 +179,25 @@ bool snippet_lacks(const struct snippet *snippet, const char *path)
     }
     buf_release(&wanted);
     return !found;
+}
+
+/* In each server's syntax, one of these characters precedes a URL's prefix, and one follows it. */
+#define BEFORE_PREFIX " \t\"^)"
+#define AFTER_PREFIX  " \t\r\n\"/(>"
+
+bool snippet_has_prefix(const struct snippet *snippet, const char *path)
+{
+    const size_t len = 1 + strcspn(path + 1, "/");
+    const char *text = snippet->text.len > 0 ? snippet->text.data : "";
+    bool in_comment = false;
+
+    for (const char *at = text; *at != '\0'; at++) {
+        in_comment = *at == '#' || (in_comment && *at != '\n');
+        if (!in_comment && strchr(BEFORE_PREFIX, *at) != NULL && strncmp(at + 1, path, len) == 0 &&
+            strchr(AFTER_PREFIX, at[1 + len]) != NULL)
+            return true;
+    }
+    return false;
 }
 
 void snippet_add(struct snippet *snippet, const char *path)

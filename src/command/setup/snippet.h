@@ -36,6 +36,9 @@ enum status snippet_edit(struct buf *text, const char *from, const char *to,
 
 /* Returns whether the snippet has a pattern that lacks the path. */
 bool snippet_lacks(const struct snippet *snippet, const char *path) MUST_CHECK;
+/* Returns whether the text, outside its comments, names the first segment of a path as a prefix of
+ * URLs. For a snippet without a pattern. */
+bool snippet_has_prefix(const struct snippet *snippet, const char *path) MUST_CHECK;
 /* Adds a path to the pattern, with and without a final slash. A placeholder matches one segment.
  * A failure shows in snippet->text. */
 void snippet_add(struct snippet *snippet, const char *path);

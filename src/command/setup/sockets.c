@@ -104,7 +104,7 @@ enum status setup_socket_group(const struct setup *s)
     char present[USER_NAME_MAX], wanted[USER_NAME_MAX];
     enum status status;
 
-    if (!s->root || s->named || s->server == NULL || !service_has_systemd() ||
+    if (!s->root || s->named || s->supervised || s->server == NULL || !service_has_systemd() ||
         !web_server_group(s->server, wanted))
         return ST_OK;
     status = read_present_group(present);

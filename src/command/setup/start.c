@@ -13,6 +13,12 @@
 #define USER_DROP_IN SETUP_DROP_INS "/user.conf"
 #define IS_DASHBOARD_MASKED                                                                        \
     "systemctl is-enabled hookonce-page.socket hookonce-page@1 hookonce-page@2 | grep -qx masked"
+#define LIST_ACTIVE_UNITS                                                                          \
+    "systemctl list-units --state=active --plain --no-legend 'hookonce-*' 2>/dev/null | "          \
+    "awk '{ printf \"\\047%s\\047 \", $1 }'"
+#define STOP_UNITS                                                                                 \
+    "systemctl stop 'hookonce-*.timer' 'hookonce-worker*' 'hookonce-dispatch*' && "                \
+    "systemctl stop 'hookonce-*.socket' 'hookonce-*.service'"
 
 enum { RELOAD_MS = 15000, POLL_MS = 200 };
 
@@ -44,19 +50,62 @@ static bool needs_drop_in(const struct setup *s, const char *old, const char *li
     return strcmp(s->user, "hookonce") != 0 || (s->user_given && strstr(old, "\nUser=") != NULL);
 }
 
-static enum status set_user(const struct setup *s)
+/* Writes the drop-in that the units need. text stays empty if they have the user already. */
+static enum status prepare_drop_in(const struct setup *s, struct buf *text)
 {
     char line[USER_NAME_MAX + sizeof("\nUser=\n")];
-    struct buf old = {0}, text;
+    struct buf old = {0};
     enum status status = access(USER_DROP_IN, F_OK) == 0 ? cmd_read(USER_DROP_IN, &old) : ST_OK;
 
     snprintf(line, sizeof(line), "\nUser=%s\n", s->user);
-    buf_init(&text, CONF_PATH_MAX);
-    buf_format(&text, "[Service]%sGroup=\n", line);
+    buf_init(text, CONF_PATH_MAX);
     if (status == ST_OK && needs_drop_in(s, old.len > 0 ? old.data : "", line))
-        status = setup_write_public(s, USER_DROP_IN, &text);
+        buf_format(text, "[Service]%sGroup=\n", line);
     buf_release(&old);
-    buf_release(&text);
+    return status == ST_OK ? buf_status(text, ST_NOMEM) : status;
+}
+
+/* Stops the units, and writes a command that starts those again which were active, also outside
+ * the target. The sockets close last, because a worker may need a minute to finish. */
+static enum status stop_units(struct buf *restart)
+{
+    struct buf active;
+    const bool listed = service_shell(LIST_ACTIVE_UNITS, &active);
+
+    buf_init(restart, INT32_MAX);
+    buf_text(restart, "systemctl daemon-reload");
+    if (listed && active.len > 1)
+        buf_format(restart, " && systemctl start %s", active.data);
+    buf_release(&active);
+    return buf_failed(restart) ? ST_NOMEM : run(STOP_UNITS);
+}
+
+/* Nothing runs meanwhile, so no process meets the other user's files. previous: NULL if those need
+ * not change. */
+static enum status move_units(const struct setup *s, const struct conf *conf, const char *previous,
+                              const struct buf *drop_in)
+{
+    struct buf restart;
+    enum status status = stop_units(&restart), restarted = ST_NOMEM;
+
+    if (status == ST_OK && drop_in->len > 0)
+        status = setup_write_public(s, USER_DROP_IN, drop_in);
+    if (status == ST_OK && previous != NULL)
+        status = setup_move(s, conf, previous);
+    if (!buf_failed(&restart))
+        restarted = run(restart.data);
+    buf_release(&restart);
+    return status == ST_OK ? restarted : status;
+}
+
+static enum status set_user(const struct setup *s, const struct conf *conf, const char *previous)
+{
+    struct buf drop_in;
+    enum status status = prepare_drop_in(s, &drop_in);
+
+    if (status == ST_OK && (drop_in.len > 0 || previous != NULL))
+        status = move_units(s, conf, previous, &drop_in);
+    buf_release(&drop_in);
     return status;
 }
 
@@ -92,13 +141,13 @@ static enum status check_user(const struct setup *s)
                     present, s->conf, s->user, s->user);
 }
 
-static enum status start_units(const struct setup *s)
+static enum status start_units(const struct setup *s, const struct conf *conf, const char *previous)
 {
     char failure[SETUP_MESSAGE_MAX];
     enum status status = check_user(s);
 
     if (status == ST_OK)
-        status = set_user(s);
+        status = set_user(s, conf, previous);
     if (status == ST_OK && wants_dashboard(s))
         status = run(SETUP_ADD_DASHBOARD);
     if (status == ST_OK)
@@ -113,10 +162,15 @@ static enum status start_units(const struct setup *s)
     return status;
 }
 
-static enum status start_scripts(void)
+static enum status start_scripts(const struct setup *s, const struct conf *conf,
+                                 const char *previous)
 {
     enum status status = run(SETUP_ADD_SCRIPT);
 
+    if (status == ST_OK && previous != NULL)
+        status = run("service hookonce stop");
+    if (status == ST_OK && previous != NULL)
+        status = setup_move(s, conf, previous);
     if (status == ST_OK)
         status = control(SERVICE_START, "hookonce");
     if (status == ST_OK)
@@ -124,6 +178,18 @@ static enum status start_scripts(void)
     if (status == ST_OK)
         setup_report("started", "hookonce and cron, and enabled them at boot");
     return status;
+}
+
+static enum status start_services(const struct setup *s, const struct conf *conf)
+{
+    char name[USER_NAME_MAX];
+    const char *previous = conf != NULL && setup_previous_user(s, name) ? name : NULL;
+    const enum status status = previous != NULL ? setup_check_move(s, conf, previous) : ST_OK;
+
+    if (status != ST_OK)
+        return status;
+    return setup_uses_scripts(s) ? start_scripts(s, conf, previous)
+                                 : start_units(s, conf, previous);
 }
 
 static bool is_disabled(const struct snippet *snippet)
@@ -226,10 +292,13 @@ static enum status connect_server(const struct setup *s, const struct conf *conf
 enum status setup_start(const struct setup *s)
 {
     const char *const doctor[] = {"/proc/self/exe", "doctor", "--config", s->conf, NULL};
+    char previous[USER_NAME_MAX];
     struct conf *conf = NULL;
     enum status status;
 
     if (s->dry) {
+        if (setup_previous_user(s, previous))
+            setup_changed(s, "the services' user from %s to %s", previous, s->user);
         setup_report("would start", "%s%s",
                      setup_uses_scripts(s) ? "hookonce and cron" : "hookonce.target",
                      s->server != NULL ? ", and reload the web server" : "");
@@ -239,7 +308,7 @@ enum status setup_start(const struct setup *s)
     if (status == ST_OK && setup_database_is_disabled(s, conf))
         status = control(SERVICE_ENABLE, "postgresql");
     if (status == ST_OK)
-        status = setup_uses_scripts(s) ? start_scripts() : start_units(s);
+        status = start_services(s, conf);
     if (status == ST_OK && s->server != NULL && conf != NULL)
         status = connect_server(s, conf);
     conf_free(conf);

@@ -43,11 +43,13 @@ static bool is_endpoint(const struct setup *s, const struct conf *conf, const ch
            (conf != NULL && conf_has_path(conf_route(conf, path)));
 }
 
-/* A snippet without a pattern is assumed to take the prefix of the shipped examples. */
+/* Without a snippet, the user is assumed to copy a shipped example, with its prefix. */
 bool setup_routes(const struct setup *s, const char *path)
 {
-    if (s->responder.state == SNIPPET_ABSENT || s->responder.state == SNIPPET_OTHER)
+    if (s->responder.state == SNIPPET_ABSENT)
         return is_below(path, "/webhooks");
+    if (s->responder.state == SNIPPET_OTHER)
+        return path[0] == '/' && snippet_has_prefix(&s->responder, path);
     return is_own(path) || !snippet_lacks(&s->responder, path);
 }
 
@@ -58,12 +60,21 @@ bool setup_is_in_use(const struct setup *s, const struct snippet *snippet)
     return web_server_uses(s->server, snippet->kind, socket);
 }
 
+/* In lighttpd, the last match wins. A snippet that was copied from the package or from an earlier
+ * release does not exclude the dashboard from its prefix. */
+static bool responder_takes_dashboard(const struct setup *s)
+{
+    return s->responder.state == SNIPPET_OTHER && strcmp(s->server->name, "lighttpd") == 0 &&
+           snippet_has_prefix(&s->responder, OWN_PREFIX) &&
+           strstr(s->responder.text.data, "dashboard(") == NULL;
+}
+
 const char *setup_dashboard_path(const struct setup *s)
 {
     const bool is_current =
         s->dashboard.state == SNIPPET_NEW || s->dashboard.state == SNIPPET_EXACT;
 
-    return is_current ? DASHBOARD_PREFIX "/" : pages[0];
+    return is_current && !responder_takes_dashboard(s) ? DASHBOARD_PREFIX "/" : pages[0];
 }
 
 static bool is_dashboard(const struct setup *s, const char *path)

@@ -140,6 +140,20 @@ class OwnUrls:
             notes = re.findall(r"note +dashboard .* (\S+) asks for the password in clear text", said)
             self.assertEqual(notes, ["http://shop.test:8080/hookonce/dashboard/"] if status == 401 else [], said)
 
+    def test_the_own_prefix_in_a_copied_file(self):
+        """As the guide advises, the responder's file has /hookonce for /webhooks. The dashboard is below that prefix."""
+        login = self.start(self.set_up("--path", "/hookonce/billing"))
+        for name, edit in self.copied_files.items():
+            part = pathlib.Path(hook.ROOT, "httpd-conf", name).read_text().split("# --- hookonce\n")[1].removesuffix("    }\n}\n" * (name == "nginx.conf"))
+            self.web.write(self.snippet, part.replace("/webhooks", "/hookonce").replace("/usr/local/lib/hookonce", str(self.web.dir / "bin")))
+            self.web.run(edit)
+            self.web.restart()
+            self.assertPassed("/hookonce/billing")
+            self.assertEqual([self.web.request("/hookonce/dashboard/events", *args)[0] for args in ((), ("-u", login))], [401, 200], name)
+            said = self.set_up("--path", "/hookonce/billing", "--login", "admin")
+            self.assertIn("YOUR.SITE/hookonce/dashboard/", said)
+            self.assertNotIn("does not route", said)
+
     def test_new_installation(self):
         before = self.responses()
         self.check_refusals()
@@ -157,6 +171,8 @@ class OwnUrls:
 class Apache(OwnUrls, hook.Case):
     server, snippet, sites_file = "apache", "/etc/apache2/conf-available/hookonce.conf", "/etc/apache2/sites-enabled/sites.conf"
     preparation = "echo 'Listen 127.0.0.1:8080' >/etc/apache2/ports.conf; a2enmod proxy_http"
+    copied_files = {"apache-proxy-fcgi.conf": "", "apache-cgid.conf": "a2enmod cgid",
+                    "apache-fcgid.conf": "a2enmod fcgid; install -d -o www-data /var/lib/apache2/fcgid/sock"}
     sites = """ServerName localhost
         <VirtualHost *:8080>
             ServerName shop.test
@@ -262,7 +278,7 @@ class Apache(OwnUrls, hook.Case):
         released = pathlib.Path(hook.ROOT, "httpd-conf/apache-proxy-fcgi.conf").read_text().split("# --- hookonce\n")[1]
         self.web.write(self.snippet, released)
         self.start(said)
-        self.assertIn("routes only /webhooks: add /code", self.set_up("--provider", "github", "--path", "/code"))
+        self.assertIn("does not route /code: add it there", self.set_up("--provider", "github", "--path", "/code"))
         self.assertIn("forward to itself", self.set_up("--forward", "http://shop.test:8080/webhooks/mine", code=2))
         self.assertEqual(self.web.run("cat " + self.snippet), released)
         self.assertPassed("/webhooks/any")
@@ -272,6 +288,7 @@ class Apache(OwnUrls, hook.Case):
 class Lighttpd(OwnUrls, hook.Case):
     server, snippet, sites_file = "lighttpd", "/etc/lighttpd/conf-available/50-hookonce.conf", "/etc/lighttpd/conf-enabled/10-sites.conf"
     preparation = "sed -i -e 's/^server.port .*/server.port = 8080/' -e /use-ipv6/d /etc/lighttpd/lighttpd.conf"
+    copied_files = {"lighttpd-spawn.conf": "", "lighttpd-cgi.conf": "", "lighttpd-binpath.conf": ""}
     sites = r"""server.modules += ( "mod_proxy" )
         $HTTP["host"] == "shop.test" { server.document-root = "DIR/shop" }
         $HTTP["host"] =~ "^(www\.)?app\.test" { proxy.server = ( "" => (( "host" => "127.0.0.1", "port" => 3000 )) ) }
@@ -288,6 +305,19 @@ class Lighttpd(OwnUrls, hook.Case):
     redirects = [("""$HTTP["host"] == "shop.test" { url.redirect = ( "%s" => "https://shop.test/" ) }\n""" % pattern, status)
                  for pattern, status in (("^/$", 401), ("", 301))]
 
+    def test_the_package_s_file(self):
+        """It is the same in every release, and setup replaces it. With the prefix /hookonce, it takes the dashboard's long URL."""
+        rules = pathlib.Path(hook.ROOT, "httpd-conf/packaging/debian/rules").read_text()
+        extract = re.search(r"part = (sed .*) \S+", rules)[1].replace("\\#", "#").replace("$$", "$")
+        copy = "%s share/doc/hookonce/httpd-conf/lighttpd-spawn.conf >%s" % (extract, self.snippet)
+        self.assertIn('\n$HTTP["url"] =~ "^/webhooks(/|$)" {\n', self.web.run("%s; cat %s" % (copy, self.snippet)))
+        said = self.set_up("--path", "/hookonce/billing")
+        self.assertRegex(said, "created +" + self.snippet)
+        self.web.run("%s; sed -i s,/webhooks,/hookonce, %s" % (copy, self.snippet))
+        login = self.start(said)
+        path = re.search("dashboard as admin: https://YOUR.SITE(.*)", self.set_up("--path", "/hookonce/billing", "--login", "admin"))[1]
+        self.assertEqual(self.web.request(path, "-u", login)[0], 200)
+
     def test_dashboard_gives_way(self):
         self.web.write("shop/hooks/log", "the site's log")
         said = self.set_up()
@@ -300,6 +330,8 @@ class Lighttpd(OwnUrls, hook.Case):
 class Nginx(OwnUrls, hook.Case):
     server, snippet, sites_file = "nginx", "/etc/nginx/snippets/hookonce.conf", "/etc/nginx/sites-enabled/sites"
     preparation = "sed -i 's/^worker_processes .*/worker_processes 1;/' /etc/nginx/nginx.conf"
+    # The responder's location comes first.
+    copied_files = {"nginx.conf": "sed -i 's|hookonce\\*.conf;|hookonce.conf; include snippets/hookonce-page.conf;|' " + sites_file}
     sites = """server { listen 8080 default_server; server_name _; return 444; }
         server { listen 8080; server_name shop.test; root DIR/shop; include snippets/hookonce*.conf; }
         server { listen 8080; server_name app.test; location / { proxy_pass http://127.0.0.1:3000; } include snippets/hookonce*.conf; }

@@ -758,7 +758,7 @@ class LighttpdPaths(hook.Case):
     def check(self, prefix, local, path, status):
         def edit(text):
             self.assertIn(self.shipped, text)
-            text = text.replace(self.shipped, prefix).replace("^/webhooks(/|$)", "")
+            text = re.sub(r'=~ ".*"', '=~ ""', text.replace(self.shipped, prefix))
             return text.replace('"check-local" => "disable"', '"check-local" => "enable"') if local else text
 
         web = servers.Instance("lighttpd", "lighttpd-binpath.conf", edit=edit)

@@ -1,0 +1,3 @@
+#!/bin/sh
+# A service's log/run, which passes its output to syslog.
+exec logger -t hookonce
