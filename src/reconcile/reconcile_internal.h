@@ -101,7 +101,10 @@ enum status reconcile_record(struct reconcile *r) MUST_CHECK;
 
 struct period {
     int64_t from, until; /* both inclusive */
+    char type[256];      /* of the events that its review was about; may end in * */
 };
+/* Returns whether a type is the pattern, or begins with what precedes the pattern's *. */
+bool reconcile_type_matches(const char *pattern, const char *type) MUST_CHECK;
 /* Returns whether an operator has resolved a review that held back the event. */
 bool reconcile_is_resolved(const struct reconcile *r,
                            const struct provider_event *event) MUST_CHECK;

@@ -36,7 +36,7 @@ static enum status read_receipts(struct reconcile *r, struct history *h)
 
 static enum status read_resolved_periods(struct reconcile *r)
 {
-    enum { FROM, UNTIL };
+    enum { FROM, UNTIL, TYPE };
     struct db_rows *rows = NULL;
     enum status status =
         reconcile_query(r,
@@ -45,8 +45,9 @@ static enum status read_resolved_periods(struct reconcile *r)
                         &rows);
 
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++) {
-        const struct period period = {db_number(rows, i, FROM), db_number(rows, i, UNTIL)};
+        struct period period = {db_number(rows, i, FROM), db_number(rows, i, UNTIL), ""};
 
+        snprintf(period.type, sizeof(period.type), "%s", db_value(rows, i, TYPE));
         buf_add(&r->route.resolved, &period, sizeof(period));
     }
     db_rows_free(rows);

@@ -32,8 +32,9 @@ SELECT (SELECT floor(extract(epoch FROM received_at))::bigint FROM webhook_inbox
 
 -- name: reconcile_resolved_periods
 -- with: reconciled
--- Returns each period for which an operator has resolved a review $subject, of any type.
-SELECT extract(epoch FROM (period ->> 'from')::timestamptz)::bigint, extract(epoch FROM (period ->> 'until')::timestamptz)::bigint
+-- Returns each period for which an operator has resolved a review $subject, and the type that the review was about.
+SELECT extract(epoch FROM (period ->> 'from')::timestamptz)::bigint, extract(epoch FROM (period ->> 'until')::timestamptz)::bigint,
+       coalesce(detail ->> 'type', '*')
   FROM webhook_reviews,
        jsonb_array_elements(coalesce(detail -> 'resolved_periods', '[]')
                             || CASE WHEN resolved_at IS NOT NULL AND NOT detail ? 'cleared' THEN detail ELSE '[]' END) AS period

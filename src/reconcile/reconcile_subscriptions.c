@@ -23,9 +23,8 @@ static bool subscribes(struct json_object *types, const char *type)
 
     for (size_t i = 0; i < count; i++) {
         const char *name = json_object_get_string(json_object_array_get_idx(types, i));
-        size_t len = name == NULL ? 0 : strcspn(name, "*");
 
-        if (name != NULL && strncmp(name, type, len + (name[len] != '*')) == 0)
+        if (name != NULL && reconcile_type_matches(name, type))
             return true;
     }
     return false;

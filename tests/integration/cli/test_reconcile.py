@@ -819,6 +819,17 @@ class Direct(Case):
         self.check_run(sent=[], reviews=0)
 
     @hook.long
+    def test_decision_about_one_type_hides_no_other(self):
+        self.webhooks(HOST + "/public")
+        self.had("a.c", DAY)
+        self.occurs("before", 0, ago=900)
+        self.occurs("lost", 1, ago=700, event_type="a.c")
+        self.occurs("after", 0, ago=500)
+        self.check_run("--type", "a.b", sent=[], reviews=1)
+        self.accept()
+        self.check_run(sent=["lost"], reviews=0)
+
+    @hook.long
     def test_redacted_receipt_is_no_sign_of_a_delivery(self):
         self.webhooks(HOST + "/public", "https://crm.example/")
         self.occurs("lost", 2, ago=900)
