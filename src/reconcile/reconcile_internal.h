@@ -108,6 +108,8 @@ bool reconcile_type_matches(const char *pattern, const char *type) MUST_CHECK;
 /* Returns whether an operator has resolved a review that held back the event. */
 bool reconcile_is_resolved(const struct reconcile *r,
                            const struct provider_event *event) MUST_CHECK;
+/* Returns whether a period overlaps that of such a review, of any type. */
+bool reconcile_overlaps_resolved(const struct reconcile *r, int64_t from, int64_t until) MUST_CHECK;
 /* Returns whether a webhook's URL is the endpoint's key url, or has its host and path. */
 bool reconcile_leads_here(const struct reconcile *r, const char *url) MUST_CHECK;
 /* Returns whether a URL reaches the endpoint's route, unless a web server's rule intervenes. */

@@ -219,6 +219,9 @@ static enum status report_webhook(struct reconcile *r)
     }
     if (count == 0)
         return ST_OK;
+    if (reconcile_overlaps_resolved(r, s.from, s.until)) /* --since cannot leave those out */
+        s.before_rerun =
+            "the following command also sends the events of an earlier review that you have resolved, so shorten its period unless the application needs those too; if it has had none of the events in the period";
     snprintf(error, sizeof(error), "%" PRId64 " missing events were not fetched, because %s", count,
              reason);
     status = reconcile_shortfall(r, &s);

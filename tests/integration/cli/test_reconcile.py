@@ -830,6 +830,19 @@ class Direct(Case):
         self.check_run(sent=["lost"], reviews=0)
 
     @hook.long
+    def test_advice_warns_if_its_period_includes_a_resolved_review(self):
+        self.webhooks(HOST + "/public")
+        self.occurs("old", 0, ago=2 * DAY)
+        self.occurs("direct", 0, ago=700)
+        self.check_run(sent=[], reviews=1)
+        self.accept()
+        self.occurs("later", 0, ago=300)
+        for options, warns in ([], False), (["--from", "60h"], True):
+            self.run_(*options, code=1)
+            advice = self.db.one("SELECT detail ->> 'advice' FROM webhook_reviews WHERE resolved_at IS NULL ORDER BY id DESC LIMIT 1")
+            self.assertEqual("that you have resolved" in advice, warns, advice)
+
+    @hook.long
     def test_redacted_receipt_is_no_sign_of_a_delivery(self):
         self.webhooks(HOST + "/public", "https://crm.example/")
         self.occurs("lost", 2, ago=900)
