@@ -196,7 +196,7 @@ class Services(unittest.TestCase):
             os.symlink(hook.BUILD, d + "/bin")  # systemd rejects some characters that a checkout's path may have
             for name in UNITS:
                 text = source(SYSTEMD, name)
-                text = re.sub(r"(?<=^ExecStart=)/usr/local/(?:lib/hookonce|bin)", d + "/bin", text, flags=re.M)
+                text = re.sub(r"^(ExecStart=\+?)/usr/local/(?:lib/hookonce|bin)", r"\1" + d + "/bin", text, flags=re.M)
                 with open(os.path.join(d, name), "w") as f:
                     f.write(text)
             units = [os.path.join(d, u.replace("@", "@%d" % n)) for u in UNITS for n in ((1, 2) if "@" in u else (0,))]
