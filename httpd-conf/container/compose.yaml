@@ -38,7 +38,7 @@ services:
         required: false
     restart: unless-stopped
     # Time for a slow handler or forward to finish.
-    stop_grace_period: 60s
+    stop_grace_period: 90s
     # Every request is logged, and Docker's default driver does not rotate.
     logging: {driver: local}
     read_only: true

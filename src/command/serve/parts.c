@@ -17,7 +17,7 @@ enum {
     QUICK_RETRIES = 30, /* after so many failures, a task pauses for at least SLOW_RETRY_MS */
     SLOW_RETRY_MS = 30000,
     STOP_NOTICE_MS = 3000,
-    STOP_LIMIT_MS = 60000,
+    STOP_LIMIT_MS = 90000, /* exceeds the longest wait of a provider, which a forward adopts */
 };
 
 enum status parts_open(struct parts *parts, const struct state *state)
@@ -131,7 +131,7 @@ static void await_end(struct parts *parts, const struct part *part, int64_t sign
 {
     if (ends_by(parts, part, signalled + STOP_NOTICE_MS))
         return;
-    cmd_warn("waiting up to a minute for %s to finish its work", part->name);
+    cmd_warn("waiting up to 90 seconds for %s to finish its work", part->name);
     if (ends_by(parts, part, signalled + STOP_LIMIT_MS))
         return;
     kill(-part->pid, SIGKILL);

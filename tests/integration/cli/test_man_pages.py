@@ -189,6 +189,15 @@ class Services(unittest.TestCase):
         for line in ("Sockets=hookonce-fcgi.socket", "StandardInput=socket", "StandardError=journal"):
             self.assertIn("\n%s\n" % line, service)
 
+    def test_a_stop_outlasts_a_forward(self):
+        """A forward waits as long as its provider would, and one that is killed meanwhile reaches the route twice."""
+        presets = "".join(source(path) for path in glob.glob(os.path.join(hook.ROOT, "src/conf/presets/*.conf")))
+        longest = max(map(int, re.findall(r"(?m)^patience = (\d+)s$", presets)))
+        limits = {"systemd/hookonce-fcgi@.service": "TimeoutStopSec=", "systemd/hookonce-dispatch.service": "TimeoutStopSec=",
+                  "hookonce.init": "TERM/", "container/compose.yaml": "stop_grace_period: "}
+        for name, key in limits.items():
+            self.assertGreater(int(re.search(key + r"(\d+)", source(hook.ROOT, "httpd-conf", name))[1]), longest, name)
+
     @unittest.skipUnless(shutil.which("systemd-analyze"), "no systemd-analyze here")
     def test_units(self):
         """systemd knows every line of them."""
