@@ -103,8 +103,6 @@ struct period {
     int64_t from, until; /* both inclusive */
     char type[256];      /* of the events that its review was about; may end in * */
 };
-/* Returns whether a type is the pattern, or begins with what precedes the pattern's *. */
-bool reconcile_type_matches(const char *pattern, const char *type) MUST_CHECK;
 /* Returns whether an operator has resolved a review that held back the event. */
 bool reconcile_is_resolved(const struct reconcile *r,
                            const struct provider_event *event) MUST_CHECK;
@@ -256,6 +254,8 @@ bool subscriptions_have_connected_thin(const struct subscriptions *subscriptions
 int64_t subscriptions_newest(const struct subscriptions *subscriptions);
 /* Returns whether a type belongs to thin events: v1.… or v2.…. */
 bool reconcile_is_thin(const char *type);
+/* Returns whether a type is the pattern, or begins with what precedes the pattern's *. */
+bool reconcile_type_matches(const char *pattern, const char *type) MUST_CHECK;
 void subscriptions_free(struct subscriptions *subscriptions);
 
 /* reconcile_connect.c */

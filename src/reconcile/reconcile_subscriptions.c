@@ -15,6 +15,13 @@ bool reconcile_is_thin(const char *type)
     return strncmp(type, "v1.", 3) == 0 || strncmp(type, "v2.", 3) == 0;
 }
 
+bool reconcile_type_matches(const char *pattern, const char *type)
+{
+    const size_t len = strcspn(pattern, "*");
+
+    return strncmp(pattern, type, len + (pattern[len] != '*')) == 0;
+}
+
 /* A subscribed type may end in a wildcard. */
 static bool subscribes(struct json_object *types, const char *type)
 {
