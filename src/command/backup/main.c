@@ -18,7 +18,7 @@
 
 enum { IF_DUE };
 static const struct cmd_option run_options[] = {
-    [IF_DUE] = {"if-due", NULL, "for the schedule: do nothing if there is a dump from today"},
+    [IF_DUE] = {"if-due", NULL, "do nothing if there is a dump from today"},
     {0},
 };
 

@@ -220,7 +220,7 @@ class Typed(HandsCase):
             os.chmod(conf, 0o600)
             run = subprocess.run([program, "status"], env=hook.environment(HOOKONCE_CONF=conf), user="nobody", capture_output=True, text=True)
         self.assertEqual((run.returncode, run.stdout), (3, ""))
-        self.assertRegex(run.stderr, "make it readable by [a-z_][\\w.-]*\nhookonce: or run the command with sudo\n$")
+        self.assertRegex(run.stderr, "make it readable by [a-z_][\\w.-]*\nhookonce: or run the command with sudo: the file belongs to root\n$")
 
 
 class Completion(unittest.TestCase):

@@ -12,7 +12,7 @@ import dispatch_case
 import hook
 import proxy
 import worker_case
-from systemd_units import CONF, DASHBOARD, DISPATCH, RESPONDER, TIMED, WORKER, under
+from systemd_units import BACKUP, CONF, DASHBOARD, DISPATCH, RESPONDER, TIMED, WORKER, under
 
 
 @unittest.skipUnless(shutil.which("systemd-analyze"), "no systemd-analyze here")
@@ -34,7 +34,7 @@ class Units(dispatch_case.Dispatch):
         return run.stderr
 
     def test_every_unit_is_here(self):
-        self.assertEqual(sorted(glob.glob(CONF + "/*.service")), sorted([RESPONDER, WORKER, DISPATCH, DASHBOARD, *TIMED]))
+        self.assertEqual(sorted(glob.glob(CONF + "/*.service")), sorted([RESPONDER, WORKER, DISPATCH, DASHBOARD, BACKUP, *TIMED]))
 
     @hook.long
     def test_timed(self):
