@@ -10,8 +10,9 @@
 #define USER_NAME_MAX 64
 /* The StateDirectory of the shipped systemd units, which the init script uses too. */
 #define SERVICES_STATE "/var/lib/hookonce"
-/* Of the responder, if it runs as a service. */
-#define SERVICES_SOCKET "/run/hookonce/hookonce.sock"
+/* Of the responder and the dashboard, if they run as services. */
+#define SERVICES_SOCKET           "/run/hookonce/hookonce.sock"
+#define SERVICES_DASHBOARD_SOCKET "/run/hookonce/page.sock"
 
 /* Names the user that the host's services run as, who owns their state directory. Returns false
  * if there is none. */

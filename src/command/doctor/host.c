@@ -8,6 +8,7 @@
 #include "command/setup/servers.h"
 #include "command/setup/service.h"
 #include "command/setup/setup.h"
+#include "command/setup/supervisor.h"
 #include "common/audience.h"
 #include "common/clock.h"
 
@@ -81,7 +82,7 @@ static void check_web_server(struct doctor *d, const struct web_server *configur
     else if (configured == NULL)
         doctor_report(d, DOCTOR_NOTE, "web server",
                       "the configuration of %s does not mention hookonce. %s", server->unit,
-                      WEB_ROUTING_STEPS("", ""));
+                      web_routing_steps());
     else if (service_is_running(server->unit))
         doctor_report(d, DOCTOR_OK, "web server", "%s is running and enabled", server->unit);
     else
@@ -96,8 +97,9 @@ static void check_units(struct doctor *d, const struct web_server *server)
     if (setup_find_failed_socket(failure)) {
         doctor_report(d, DOCTOR_FAILED, "services", "%s", failure);
     } else if (server != NULL) {
-        check_socket(d, server, &server->responder, WEB_RESPONDER_SOCKET, "hookonce-fcgi.socket");
-        check_socket(d, server, &server->dashboard, WEB_DASHBOARD_SOCKET, "hookonce-page.socket");
+        check_socket(d, server, &server->responder, SERVICES_SOCKET, "hookonce-fcgi.socket");
+        check_socket(d, server, &server->dashboard, SERVICES_DASHBOARD_SOCKET,
+                     "hookonce-page.socket");
     }
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {
         if (has_target && units[i].in_target)
@@ -122,9 +124,9 @@ static void check_selinux(struct doctor *d)
 {
     char label[256] = "", guide[CONF_PATH_MAX];
 
-    if (!selinux_is_enforcing() || access(WEB_RESPONDER_SOCKET, F_OK) != 0)
+    if (!selinux_is_enforcing() || access(SERVICES_SOCKET, F_OK) != 0)
         return;
-    if (getxattr(WEB_RESPONDER_SOCKET, "security.selinux", label, sizeof(label) - 1) > 0 &&
+    if (getxattr(SERVICES_SOCKET, "security.selinux", label, sizeof(label) - 1) > 0 &&
         strstr(label, ":httpd_var_run_t:") != NULL)
         doctor_report(d, DOCTOR_OK, "SELinux", "the socket has the label for the web server");
     else

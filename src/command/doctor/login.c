@@ -116,7 +116,7 @@ void doctor_login(struct doctor *d, const char *path, const char *user)
                       access(server->dashboard.file, F_OK) == 0 ? server->dashboard.file
                                                                 : "the dashboard's configuration",
                       server->unit, installed_guide("releases/older-upgrades.md", guide));
-    else if (web_server_uses(server, &server->dashboard, WEB_DASHBOARD_SOCKET))
+    else if (web_server_uses(server, &server->dashboard, SERVICES_DASHBOARD_SOCKET))
         check_logins(d, server, user);
     check_https(d, server);
 }

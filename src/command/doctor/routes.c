@@ -84,9 +84,10 @@ static void check_route(struct doctor *d, const struct conf *conf, const struct 
     else
         doctor_report(
             d, exact && !survey.restricted ? DOCTOR_FAILED : DOCTOR_NOTE, "route",
-            "the web server does not pass %s on to hookonce at %s. %s%sSee \"Which URLs hookonce takes\" in %s",
+            "the web server does not pass %s on to hookonce at %s. %s%s%sSee \"Which URLs hookonce takes\" in %s",
             path, survey.others, survey.down ? "Check that the responder runs. " : "",
-            ADVICE(WEB_ROUTING_STEPS("", ". "), ""), installed_guide("deploy/servers.md", guide));
+            ADVICE(web_routing_steps(), ""), ADVICE(". ", ""),
+            installed_guide("deploy/servers.md", guide));
 }
 
 /* Returns the length of base_url without an endpoint's path at its end; 0 if it has none. */
@@ -153,8 +154,7 @@ void doctor_find_hosts(struct doctor *d, const char *path)
     const struct web_server *server = web_server_of(path);
 
     vhosts_init(&d->hosts, server);
-    d->uses_socket =
-        server != NULL && web_server_uses(server, &server->responder, WEB_RESPONDER_SOCKET);
+    d->uses_socket = server != NULL && web_server_uses(server, &server->responder, SERVICES_SOCKET);
 }
 
 void doctor_routes(struct doctor *d, const struct conf *conf)

@@ -4,6 +4,7 @@
 #include "common/audience.h"
 #include "http/own_response.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define OWN_ROUTE "if this URL is your application's route, use the endpoint's URL instead"
@@ -57,6 +58,16 @@ static const struct meaning meanings[] = {
     {504, DOWN},
 };
 
+/* Returns the steps that route a path to hookonce, between two texts. The result lasts until the
+ * next call. */
+static const char *with_routing_steps(const char *before, const char *after)
+{
+    static char text[1024];
+
+    snprintf(text, sizeof(text), "%s. %s%s", before, web_routing_steps(), after);
+    return text;
+}
+
 static const char *explain(const struct web_response *response, enum peculiarity peculiarity)
 {
     if (response->outcome[0] != '\0' || own_response_error(response) != ST_OK)
@@ -68,10 +79,10 @@ static const char *explain(const struct web_response *response, enum peculiarity
     if (peculiarity == PECULIAR_TEXT && response->code != 429 && response->code < 502)
         return FIREWALL;
     if (response->code == 404)
-        return ADVICE(WEB_ROUTING_STEPS(NOT_ROUTED ". ", ". " USE_CGI_BIN),
+        return ADVICE(with_routing_steps(NOT_ROUTED, ". " USE_CGI_BIN),
                       NOT_ROUTED ": see the guide Installation. " USE_CGI_BIN);
     if (response->code == 405) /* a static page has got the POST */
-        return ADVICE(WEB_ROUTING_STEPS(NOT_ROUTED ". ", ". On shared hosting, " NO_CGI), NO_CGI);
+        return ADVICE(with_routing_steps(NOT_ROUTED, ". On shared hosting, " NO_CGI), NO_CGI);
     for (size_t i = 0; i < ARRAY_LEN(meanings); i++)
         if (meanings[i].code == response->code)
             return meanings[i].says;
@@ -93,7 +104,7 @@ const char *server_error_routing_advice(const struct web_response *response)
     /* These are a site's redirect, and its protection against unknown hosts or CSRF. */
     const bool fits = response->code / 100 == 3 || response->code == 400 || response->code == 403;
 
-    return fits ? WEB_ROUTING_STEPS("this also happens if " NOT_ROUTED ". ", "") : NULL;
+    return fits ? with_routing_steps("this also happens if " NOT_ROUTED, "") : NULL;
 }
 
 bool server_error_program(const struct web_response *response)

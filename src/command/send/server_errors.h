@@ -1,5 +1,5 @@
 /* server_errors.h: explains responses that came from the web server instead of hookonce, and says
- * how to fix the cause. */
+ * how to fix the cause. An explanation lasts until the next one is asked for. */
 #ifndef HOOKONCE_COMMAND_SEND_SERVER_ERRORS_H
 #define HOOKONCE_COMMAND_SEND_SERVER_ERRORS_H
 

@@ -258,9 +258,11 @@ static enum status take_endpoint(const struct command *c, struct setup *s, struc
 {
     const struct conf_endpoint *meant = meant_endpoint(c, conf);
     const bool adds_login = c->value[LOGIN] != NULL && strcmp(c->value[LOGIN], "none") != 0;
+    const bool connects =
+        s->start || (s->supervised && c->yes); /* a supervisor rules out --start */
     enum status status;
 
-    if (conf != NULL && (adds_login || s->start) && omits_endpoint(c) && s->forward == NULL &&
+    if (conf != NULL && (adds_login || connects) && omits_endpoint(c) && s->forward == NULL &&
         !s->once && s->rule == NULL)
         return ST_OK;
     if (meant != NULL && !is_plain(meant) && !describes_endpoint(c)) {

@@ -1,6 +1,7 @@
 #include "servers.h"
 
 #include "service.h"
+#include "supervisor.h"
 
 #include <glob.h>
 #include <grp.h>
@@ -289,8 +290,19 @@ const struct web_server *web_server_beside(const struct web_server *server)
 {
     for (const struct web_server *s = servers; s < servers + ARRAY_LEN(servers); s++) {
         if (s != server && is_installed(s) && service_is_running(s->unit) &&
-            web_server_uses(s, &s->responder, WEB_RESPONDER_SOCKET))
+            web_server_uses(s, &s->responder, SERVICES_SOCKET))
             return s;
     }
     return NULL;
+}
+
+#define ROUTING_STEPS                                                                              \
+    "With nginx, " WEB_NGINX_STEP ", normally the one for port 443, and reload nginx. "            \
+    "With Apache or lighttpd, run sudo hookonce setup "
+
+const char *web_routing_steps(void)
+{
+    if (supervisor_is_in_use())
+        return ROUTING_STEPS "--yes, and follow its steps";
+    return ROUTING_STEPS "--start";
 }

@@ -5,24 +5,13 @@
 
 #include "common/compiler.h"
 #include "common/user.h"
-#include "supervisor.h"
 #include <stdbool.h>
 
-#define WEB_RESPONDER_SOCKET SERVICES_SOCKET
-#define WEB_DASHBOARD_SOCKET SERVICES_DASHBOARD_SOCKET
 #define WEB_DASHBOARD_PREFIX "/hookonce/dashboard"
 #define WEB_USERS            "/etc/hookonce.users" /* the dashboard's logins */
 #define WEB_GROUP            "www-data"            /* that the shipped units and scripts name */
 #define WEB_PATTERN          "@PATTERN@" /* in an edit: the quoted regular expression of the URLs */
 #define WEB_NGINX_STEP       "add \"include snippets/hookonce*.conf;\" to your server { }"
-/* How to make a web server pass an endpoint's path on to hookonce, between two string literals. */
-#define WEB_ROUTING_STEPS(before, after)                                                           \
-    (supervisor_is_in_use() ? before WEB_RUN_SETUP                                                 \
-         "--yes --endpoint NAME, and follow its steps" after                                       \
-                            : before WEB_RUN_SETUP "--start" after)
-#define WEB_RUN_SETUP                                                                              \
-    "With nginx, " WEB_NGINX_STEP                                                                  \
-    ", normally the one for port 443, and reload nginx. With Apache or lighttpd, run sudo hookonce setup "
 
 struct web_edit {
     const char *from, *to;
@@ -71,5 +60,8 @@ bool web_server_has_hookonce(const struct web_server *server) MUST_CHECK;
 /* Returns whether such a file names the socket, or includes a snippet that does. */
 bool web_server_uses(const struct web_server *server, const struct web_snippet *snippet,
                      const char *socket) MUST_CHECK;
+
+/* Returns the advice on how to make a web server pass an endpoint's path on to hookonce. */
+const char *web_routing_steps(void) MUST_CHECK;
 
 #endif

@@ -20,8 +20,8 @@
 static const struct {
     const char *unit, *path;
 } sockets[] = {
-    {"hookonce-fcgi.socket", WEB_RESPONDER_SOCKET},
-    {"hookonce-page.socket", WEB_DASHBOARD_SOCKET},
+    {"hookonce-fcgi.socket", SERVICES_SOCKET},
+    {"hookonce-page.socket", SERVICES_DASHBOARD_SOCKET},
 };
 
 const char *setup_web_group(const struct setup *s, char name[USER_NAME_MAX])
@@ -95,8 +95,8 @@ static bool is_group_in_use(const struct setup *s, const char *present)
     if (other != NULL)
         setup_report("warning", "the sockets keep the group %s, because %s uses them", present,
                      other->unit);
-    return other != NULL || (!s->start && access(WEB_RESPONDER_SOCKET, F_OK) == 0 &&
-                             !web_server_has_hookonce(s->server));
+    return other != NULL ||
+           (!s->start && access(SERVICES_SOCKET, F_OK) == 0 && !web_server_has_hookonce(s->server));
 }
 
 enum status setup_socket_group(const struct setup *s)

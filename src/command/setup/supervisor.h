@@ -7,8 +7,7 @@
 #include "common/compiler.h"
 #include <stdbool.h>
 
-#define SUPERVISOR_SCRIPTS        "/etc/sv/hookonce-*"
-#define SERVICES_DASHBOARD_SOCKET "/run/hookonce/page.sock"
+#define SUPERVISOR_SCRIPTS "/etc/sv/hookonce-*"
 
 /* Returns whether the shipped run scripts have been copied to their place. */
 bool supervisor_has_scripts(void) MUST_CHECK;

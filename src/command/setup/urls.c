@@ -11,12 +11,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define OWN_PREFIX       "/hookonce"
-#define DASHBOARD_PREFIX WEB_DASHBOARD_PREFIX
-#define HEALTH_PATH      "/webhooks/healthz"
+#define OWN_PREFIX  "/hookonce"
+#define HEALTH_PATH "/webhooks/healthz"
 
 #define RESPONDER_START "^(?:" OWN_PREFIX "/(?!dashboard(?:/|$)).*"
-#define DASHBOARD_START "^(?:" DASHBOARD_PREFIX "(?:/.*)?"
+#define DASHBOARD_START "^(?:" WEB_DASHBOARD_PREFIX "(?:/.*)?"
 
 /* The URLs of dashboard/router.c, at the dashboard's short address. */
 static const char *const pages[] = {
@@ -55,7 +54,7 @@ bool setup_routes(const struct setup *s, const char *path)
 
 bool setup_is_in_use(const struct setup *s, const struct snippet *snippet)
 {
-    const char *socket = snippet == &s->dashboard ? WEB_DASHBOARD_SOCKET : WEB_RESPONDER_SOCKET;
+    const char *socket = snippet == &s->dashboard ? SERVICES_DASHBOARD_SOCKET : SERVICES_SOCKET;
 
     return web_server_uses(s->server, snippet->kind, socket);
 }
@@ -74,7 +73,7 @@ const char *setup_dashboard_path(const struct setup *s)
     const bool is_current =
         s->dashboard.state == SNIPPET_NEW || s->dashboard.state == SNIPPET_EXACT;
 
-    return is_current && !responder_takes_dashboard(s) ? DASHBOARD_PREFIX "/" : pages[0];
+    return is_current && !responder_takes_dashboard(s) ? WEB_DASHBOARD_PREFIX "/" : pages[0];
 }
 
 static bool is_dashboard(const struct setup *s, const char *path)
@@ -82,7 +81,7 @@ static bool is_dashboard(const struct setup *s, const char *path)
     if (s->dashboard.state == SNIPPET_OTHER)
         return is_below(path, "/hooks") && s->dashboard.text.len > 0 &&
                strstr(s->dashboard.text.data, "/hooks") != NULL;
-    return is_below(path, DASHBOARD_PREFIX) ||
+    return is_below(path, WEB_DASHBOARD_PREFIX) ||
            (s->dashboard.state == SNIPPET_EXACT && !snippet_lacks(&s->dashboard, path));
 }
 
@@ -242,7 +241,7 @@ static void report_unchecked(const struct setup *s, const struct vhosts *hosts)
 static enum status load_snippets(struct setup *s, const struct conf *conf)
 {
     const struct web_server *server = s->server;
-    const bool in_use = access(WEB_RESPONDER_SOCKET, F_OK) == 0 ||
+    const bool in_use = access(SERVICES_SOCKET, F_OK) == 0 ||
                         ((conf != NULL || s->named) && web_server_has_hookonce(server));
     enum status status =
         snippet_load(&s->responder, server, &server->responder, RESPONDER_START, in_use);

@@ -61,7 +61,7 @@ class Runit(site_with_route.Checks):
         said = self.host.run("sudo hookonce doctor", code=1)
         self.assertNotIn("--start", said)
         self.host.run("sudo mv /etc/sv/hookonce-responder/mine /etc/sv/hookonce-responder/run")
-        steps = self.host.run(re.search("run (sudo hookonce setup .*?), and follow", said)[1].replace("NAME", "code"))
+        steps = self.host.run(re.search("run (sudo hookonce setup .*?), and follow", said)[1])
         self.host.run("\n".join(re.findall(r"(?m)^   (sudo .*)", steps)))
         hook.wait_for(lambda: self.host.curl("/code")[0] == 405, 60, "the new endpoint")
         self.assertEqual(self.host.run(sockets), before)

@@ -44,6 +44,15 @@ class OwnSupervisor(Server):
         self.host.run("test -S /run/hookonce/hookonce.sock")  # nothing listens on it
         self.host.run("hookonce setup --yes --start; hookonce setup --yes --start")
 
+    def test_yes_alone_connects_an_endpoint(self):
+        """It is what remains of the guides' setup --yes --start."""
+        self.host.run(SETUP)
+        self.spawn("responder", "/run/hookonce/hookonce.sock")
+        self.host.run("printf '[endpoint code]\\npath = /code\\nprovider = github\\nsecret = x\\n' >>/etc/hookonce.conf")
+        self.assertIn("hookonce is running", self.host.run("hookonce setup --yes"))
+        self.assertIn("/code", self.host.path("/etc/lighttpd/conf-available/50-hookonce.conf").read_text())
+        self.assertNotIn("/webhooks/stripe", self.host.path("/etc/hookonce.conf").read_text())
+
     def test_run_scripts_replace_the_init_script(self):
         self.host.run("cp -r /usr/local/share/hookonce/sv /etc")
         self.assertIn("run sudo hookonce setup", self.host.run("/etc/sv/hookonce-worker/run", code=1))
