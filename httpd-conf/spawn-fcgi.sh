@@ -37,8 +37,9 @@ command -v spawn-fcgi >/dev/null || fail "install the package spawn-fcgi"
 id "$user" >/dev/null 2>&1 || fail "create the user $user: useradd --system --user-group --home-dir /var/lib/hookonce/home $user"
 group=${HOOKONCE_GROUP:-$(id -gn "$user")}
 
-# /run is emptied at boot. Restrict access to the web server's group.
-install -d -o "$user" -g "$webserver" -m 0750 "${socket%/*}"
+# /run is emptied at boot. The directory is root's, as under systemd: spawn-fcgi sets the socket's owner by its
+# name, so a user who could put a link there would get the link's target.
+install -d -o root -g root -m 0755 "${socket%/*}"
 
 # spawn-fcgi replaces a stale socket, but not one in use. Without -M the umask would set the mode. Do
 # not use a TCP port: anyone who can connect can terminate hookonce.fcgi.
