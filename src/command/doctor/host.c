@@ -56,11 +56,14 @@ static void fail_disabled(struct doctor *d, const char *check, const char *unit)
 static void check_socket(struct doctor *d, const struct web_server *server,
                          const struct web_snippet *snippet, const char *socket, const char *unit)
 {
+    const bool is_missing = access(socket, F_OK) != 0 && errno == ENOENT;
+    const bool is_stale = supervisor_is_in_use() && supervisor_socket_is_stale(socket);
     char start[SERVICE_COMMAND_MAX];
 
-    if (access(socket, F_OK) != 0 && errno == ENOENT && web_server_uses(server, snippet, socket))
-        doctor_report(d, DOCTOR_FAILED, "services",
-                      "%s passes requests to %s, which does not exist: %s", server->unit, socket,
+    if ((is_missing || is_stale) && web_server_uses(server, snippet, socket))
+        doctor_report(d, DOCTOR_FAILED, "services", "%s passes requests to %s, %s: %s",
+                      server->unit, socket,
+                      is_missing ? "which does not exist" : "on which nothing listens",
                       supervisor_is_in_use() ? "have your supervisor start it"
                                              : service_command(SERVICE_START, unit, true, start));
 }

@@ -568,8 +568,8 @@ static enum status take_conf(const struct command *c, struct setup *s, struct in
 }
 
 /* Chooses the user that the programs run as. For root, that is the user who can already read the
- * existing configuration. The files can be private to only one, so another user needs --start,
- * which moves them. */
+ * existing configuration. The files can be private to only one, so another user needs a move,
+ * which setup makes with --start or for the run scripts. */
 static enum status take_user(const struct command *c, struct setup *s, struct inputs *in)
 {
     const char *wanted = c->value[USER];
@@ -582,7 +582,7 @@ static enum status take_user(const struct command *c, struct setup *s, struct in
         s->user = user_name(in->user);
     else
         s->user = has_user ? in->user : "hookonce";
-    if (!has_user || s->start || strcmp(s->user, in->user) == 0)
+    if (!has_user || s->start || setup_uses_run_scripts(s) || strcmp(s->user, in->user) == 0)
         return ST_OK;
     return cmd_fail(ST_USAGE, "%s belongs to the user %s: omit --user, or %s", s->conf, in->user,
                     setup_start_obstacle(s) == NULL ? "add --start to move the services"
@@ -674,6 +674,8 @@ static enum status finish(const struct command *c, struct setup *s, const struct
         status = setup_scripts(s);
     if (status == ST_OK && s->start)
         status = setup_start(s);
+    if (status == ST_OK && setup_uses_run_scripts(s))
+        status = setup_move_supervised(s, conf);
     setup_print_next_steps(s, conf);
     return status;
 }
@@ -690,6 +692,8 @@ static enum status take_all(const struct command *c, struct setup *s, struct inp
         status = check_forward(c, s, conf);
     if (status == ST_OK)
         status = take_server(c, s, in);
+    if (status == ST_OK && conf != NULL)
+        status = setup_check_new_user(s);
     if (status == ST_OK)
         status = take_login(c, s, conf);
     if (status == ST_OK && conf != NULL) /* asks nothing */

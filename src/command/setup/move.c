@@ -1,27 +1,45 @@
-/* Gives an installation's files to another user, for setup --start --user. Only what belongs to the
- * previous user changes hands, so the administrator's own choices stay. */
+/* Gives an installation's files to another user, for setup --user. Only what belongs to the
+ * previous user changes hands, so the administrator's own choices stay.
+ *
+ * The configuration changes first and the state directory last. Until the move is whole, their
+ * owners therefore differ, and the next setup --user finishes the move or takes it back. */
+#define _GNU_SOURCE /* O_PATH */
 #include "setup.h"
 
 #include "cli/cmd.h"
+#include "supervisor.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <grp.h>
 #include <limits.h>
 #include <pwd.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-#define OWN_FILES "/etc/hookonce" /* begins the paths of the configuration's files */
-
-enum { OWNERS_MAX = 48 };
+#define OWN_FILES  "/etc/hookonce" /* begins the paths of the configuration's files */
+#define LOGS       "/var/log/hookonce"
+#define SAME_USER  ((uid_t)-1)
+#define SAME_GROUP ((gid_t)-1)
 
 struct account {
     uid_t user;
     gid_t group;
     bool shares_group; /* its group is not named after it, and so may have other members */
+};
+
+struct move {
+    struct account old, new;
+};
+
+enum file_kind {
+    FILE_CONFIGURATION, /* may belong to root, and be shared with the user's group */
+    FILE_LOGINS,        /* keeps the web server's group */
+    FILE_STATE          /* belongs to the user */
 };
 
 static bool find_account(const char *name, struct account *account)
@@ -50,11 +68,39 @@ static bool is_own_file(const struct setup *s, const char *real_path)
            strncmp(real_path, OWN_FILES "/", strlen(OWN_FILES "/")) == 0;
 }
 
-/* A secret's file elsewhere may be an application's, which must not lose it. */
-static enum status check_other_files(const struct setup *s)
+static enum status find_accounts(const struct setup *s, const char *previous, struct move *move)
+{
+    if (find_account(previous, &move->old) && find_account(s->user, &move->new))
+        return ST_OK;
+    return cmd_fail(ST_INTERNAL, "could not look up the users %s and %s", previous, s->user);
+}
+
+/* Root's group does not show that a file is meant for one of its members. */
+static bool has_group_of(const struct stat *st, const struct account *account)
+{
+    return st->st_gid == account->group && account->group != 0;
+}
+
+static bool belongs_to(const struct stat *st, const struct account *account)
+{
+    return st->st_uid == account->user || has_group_of(st, account);
+}
+
+/* A secret's file elsewhere may be an application's, which must not lose it. An interrupted move
+ * may have given a file to the new user, but not yet its directory. */
+static bool changes_hands(const struct setup *s, const struct move *move, const char *path)
+{
+    char real[PATH_MAX];
+    struct stat st;
+
+    return realpath(path, real) != NULL && is_own_file(s, real) && stat(real, &st) == 0 &&
+           (belongs_to(&st, &move->old) || belongs_to(&st, &move->new));
+}
+
+static enum status check_files(const struct setup *s, const struct move *move)
 {
     const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
-    char error[CONF_ERROR_MAX], real[PATH_MAX];
+    char error[CONF_ERROR_MAX];
     struct conf *conf = NULL;
     const char *path;
     enum status status = conf_load(s->conf, &lookup, &conf, error);
@@ -62,7 +108,8 @@ static enum status check_other_files(const struct setup *s)
     if (status != ST_OK)
         status = cmd_conf_fail(status, s->conf, error);
     for (int n = 0; status == ST_OK && (path = conf_file_at(conf, n)) != NULL; n++) {
-        if (realpath(path, real) != NULL && !is_own_file(s, real) && !user_can_read(s->user, path))
+        if (access(path, F_OK) == 0 && !changes_hands(s, move, path) &&
+            !user_can_read(s->user, path))
             status = cmd_fail(ST_REFUSED, "the user %s cannot read %s: give it access to that file",
                               s->user, path);
     }
@@ -70,60 +117,131 @@ static enum status check_other_files(const struct setup *s)
     return status;
 }
 
+/* The web server's user usually has the name of its group. */
+static bool server_starts_responder(const struct web_server *server, const char *previous)
+{
+    char group[USER_NAME_MAX];
+
+    return server != NULL && web_server_has_hookonce(server) &&
+           !web_server_uses(server, &server->responder, SERVICES_SOCKET) &&
+           web_server_group(server, group) && strcmp(group, previous) == 0;
+}
+
+enum status setup_check_new_user(const struct setup *s)
+{
+    char previous[USER_NAME_MAX];
+
+    if (!(s->start || setup_uses_run_scripts(s)) || !setup_previous_user(s, previous))
+        return ST_OK;
+    if (strcmp(s->user, "root") == 0) /* no owner would show whom to move them back from */
+        return cmd_fail(ST_USAGE, "the services run as %s, and setup does not move them to root",
+                        previous);
+    if (server_starts_responder(s->server, previous))
+        return cmd_fail(
+            ST_USAGE,
+            "%s starts the responder as %s, which would lose its files: omit --user, or first make the server use " SERVICES_SOCKET,
+            s->server->unit, previous);
+    if (s->supervised && !s->dry && supervisor_socket() != NULL)
+        return cmd_fail(ST_USAGE,
+                        "the services run as %s: to move them, first stop them, under runit "
+                        "with sudo sv -w 60 stop " SUPERVISOR_SCRIPTS,
+                        previous);
+    return ST_OK;
+}
+
 enum status setup_check_move(const struct setup *s, const struct conf *conf, const char *previous)
 {
     struct setup connecting = *s;
-    enum status status = check_other_files(s);
+    struct move move;
+    enum status status = find_accounts(s, previous, &move);
 
     connecting.database = conf->database;
+    if (status == ST_OK)
+        status = check_files(s, &move);
     if (status == ST_OK)
         status = setup_check_access(&connecting);
     return status == ST_OK ? ST_OK : cmd_fail(status, "the services still run as %s", previous);
 }
 
-/* Changes the owners of a file or a tree, where they are as in from. chown follows no link here,
- * because the previous user can write to some of these directories. */
-static enum status change_owners(const char *path, const char *from, const char *to)
+/* A configuration that was shared with the previous user's group gets the new user's. If others may
+ * be in that group, the new user owns the file instead. */
+static bool give_file(int fd, const struct stat *st, enum file_kind kind, const struct move *move)
 {
-    const char *const argv[] = {"chown", "-RPh", "--from", from, to, "--", path, NULL};
+    const bool is_owned = st->st_uid == move->old.user;
+    const bool is_shared = kind == FILE_CONFIGURATION && has_group_of(st, &move->old);
+    uid_t user = is_owned ? move->new.user : SAME_USER;
+    gid_t group = SAME_GROUP;
 
-    if (access(path, F_OK) != 0 || setup_run_program(argv) == ST_OK)
+    if (!is_owned && !is_shared)
+        return true;
+    if (is_shared && move->new.shares_group) {
+        user = move->new.user;
+        group = 0;
+    } else if (is_shared || kind == FILE_STATE) {
+        group = move->new.group;
+    }
+    return fchownat(fd, "", user, group, AT_EMPTY_PATH) == 0;
+}
+
+static bool give_tree(int parent, const char *name, enum file_kind kind, const struct move *move);
+
+static bool give_entries(int directory, enum file_kind kind, const struct move *move)
+{
+    struct dirent **entries;
+    const int count = scandirat(directory, ".", &entries, NULL, NULL);
+    bool given = true;
+
+    if (count < 0)
+        return false;
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+
+        if (given && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
+            given = give_tree(directory, name, kind, move);
+        free(entries[i]);
+    }
+    free(entries);
+    return given;
+}
+
+/* Gives a file, or a directory after its entries. Sets errno if it fails. The previous user can
+ * write to some of these directories, so no link is followed, and the owner is tested and changed
+ * through one descriptor. */
+static bool give_tree(int parent, const char *name, enum file_kind kind, const struct move *move)
+{
+    const int fd = openat(parent, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    struct stat st;
+    bool given;
+
+    if (fd < 0)
+        return errno == ENOENT;
+    given = fstat(fd, &st) == 0 && (!S_ISDIR(st.st_mode) || give_entries(fd, kind, move)) &&
+            give_file(fd, &st, kind, move);
+    close(fd);
+    return given;
+}
+
+static enum status give(const char *path, enum file_kind kind, const struct move *move)
+{
+    if (give_tree(AT_FDCWD, path, kind, move))
         return ST_OK;
-    return cmd_fail(ST_IO, "could not give %s to the new user", path);
+    return cmd_fail(ST_IO, "cannot give %s to the new user: %s", path, strerror(errno));
 }
 
-/* A file that was shared with the previous user's group gets the new user's. If others may be in
- * that group, the new user owns the file instead. The logins keep the web server's group. */
-static enum status give_file(const char *path, const struct account *old, const struct account *new)
+static enum status give_files(const struct setup *s, const struct move *move)
 {
-    char from[OWNERS_MAX], to[OWNERS_MAX];
-    enum status status;
-
-    snprintf(from, sizeof(from), "+%u", old->user);
-    snprintf(to, sizeof(to), "+%u", new->user);
-    status = change_owners(path, from, to);
-    if (status != ST_OK || strcmp(path, WEB_USERS) == 0)
-        return status;
-    snprintf(from, sizeof(from), ":+%u", old->group);
-    if (new->shares_group)
-        snprintf(to, sizeof(to), "+%u:+0", new->user);
-    else
-        snprintf(to, sizeof(to), ":+%u", new->group);
-    return change_owners(path, from, to);
-}
-
-static enum status give_files(const struct setup *s, const struct account *old,
-                              const struct account *new)
-{
-    enum status status = give_file(s->conf, old, new);
+    enum status status = give(s->conf, FILE_CONFIGURATION, move);
     glob_t files;
 
     if (status == ST_OK)
-        status = give_file(OWN_FILES, old, new);
+        status = give(OWN_FILES, FILE_CONFIGURATION, move);
     if (status != ST_OK || glob(OWN_FILES ".*", 0, NULL, &files) != 0)
         return status;
-    for (size_t i = 0; status == ST_OK && i < files.gl_pathc; i++)
-        status = give_file(files.gl_pathv[i], old, new);
+    for (size_t i = 0; status == ST_OK && i < files.gl_pathc; i++) {
+        const char *path = files.gl_pathv[i];
+
+        status = give(path, strcmp(path, WEB_USERS) == 0 ? FILE_LOGINS : FILE_CONFIGURATION, move);
+    }
     globfree(&files);
     return status;
 }
@@ -132,51 +250,72 @@ static enum status give_files(const struct setup *s, const struct account *old,
 static enum status share_logins(const struct setup *s, const struct account *new)
 {
     if (access(WEB_USERS, F_OK) != 0 || user_can_read(s->user, WEB_USERS) ||
-        chown(WEB_USERS, new->user, (gid_t)-1) == 0)
+        chown(WEB_USERS, new->user, SAME_GROUP) == 0)
         return ST_OK;
     return cmd_fail(ST_IO, "cannot give " WEB_USERS " to the user %s: %s", s->user,
                     strerror(errno));
 }
 
-/* The owner of the last directory shows who the services' user is. It changes last, so that the
- * next setup repeats an interrupted move. */
-static enum status give_state(const struct conf *conf, const struct account *old,
-                              const struct account *new)
+/* A directory may be a link to another disk. */
+static enum status give_directory(const char *path, const struct move *move)
 {
-    const char *const paths[] = {conf->spool.path, conf->alerts.state, "/var/log/hookonce",
-                                 "/var/lib/hookonce"};
-    char from[OWNERS_MAX], to[OWNERS_MAX];
-    enum status status = ST_OK;
+    char real[PATH_MAX];
 
-    snprintf(from, sizeof(from), "+%u", old->user);
-    snprintf(to, sizeof(to), "+%u:+%u", new->user, new->group);
-    for (size_t i = 0; status == ST_OK && i < ARRAY_LEN(paths); i++) {
-        if (paths[i] != NULL)
-            status = change_owners(paths[i], from, to);
+    return realpath(path, real) != NULL ? give(real, FILE_STATE, move) : ST_OK;
+}
+
+/* The previous user may be able to choose where a configured path leads, so it counts only if that
+ * user owns the directory. */
+static enum status give_state(const struct conf *conf, const struct move *move)
+{
+    const char *const configured[] = {conf->spool.path, conf->alerts.state};
+    enum status status = ST_OK;
+    struct stat st;
+
+    for (size_t i = 0; status == ST_OK && i < ARRAY_LEN(configured); i++) {
+        if (configured[i] != NULL && stat(configured[i], &st) == 0 && st.st_uid == move->old.user)
+            status = give_directory(configured[i], move);
     }
-    return status;
+    if (status == ST_OK)
+        status = give_directory(LOGS, move);
+    return status == ST_OK ? give_directory(SERVICES_STATE, move) : status;
 }
 
 enum status setup_move(const struct setup *s, const struct conf *conf, const char *previous)
 {
-    struct account old, new;
-    enum status status;
+    struct move move;
+    enum status status = find_accounts(s, previous, &move);
 
-    if (!find_account(previous, &old) || !find_account(s->user, &new))
-        return cmd_fail(ST_INTERNAL, "could not look up the users %s and %s", previous, s->user);
-    status = setup_rename_user(s, previous);
     if (status == ST_OK)
-        status = give_files(s, &old, &new);
+        status = give_files(s, &move);
     if (status == ST_OK)
-        status = share_logins(s, &new);
+        status = share_logins(s, &move.new);
     if (status == ST_OK)
-        status = give_state(conf, &old, &new);
+        status = setup_rename_user(s, previous);
+    if (status == ST_OK)
+        status = give_state(conf, &move);
     if (status != ST_OK)
-        return status;
+        return cmd_fail(status, "the move is incomplete, so deliveries may fail: correct that, and "
+                                "run this command again");
     setup_changed(s, "the services' user from %s to %s", previous, s->user);
     setup_report("note",
-                 "if you have granted the role %s privileges for your handlers, the role "
-                 "%s needs them too",
+                 "the role %s keeps its privileges. If your handlers use some of them, grant those "
+                 "to the role %s too",
                  previous, s->user);
     return ST_OK;
+}
+
+enum status setup_move_supervised(const struct setup *s, const struct conf *conf)
+{
+    char previous[USER_NAME_MAX];
+    enum status status;
+
+    if (conf == NULL || !setup_previous_user(s, previous))
+        return ST_OK;
+    if (s->dry) {
+        setup_changed(s, "the services' user from %s to %s", previous, s->user);
+        return ST_OK;
+    }
+    status = setup_check_move(s, conf, previous);
+    return status == ST_OK ? setup_move(s, conf, previous) : status;
 }

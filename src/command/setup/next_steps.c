@@ -95,7 +95,9 @@ static void print_run_script_steps(const struct setup *s)
 {
     char guide[CONF_PATH_MAX], group[USER_NAME_MAX];
 
-    if (supervisor_socket() == NULL) {
+    if (supervisor_socket() == NULL && supervisor_knows_scripts()) {
+        puts("   sudo sv start " SUPERVISOR_SCRIPTS "   # or your supervisor's command");
+    } else if (supervisor_socket() == NULL) {
         if (strcmp(setup_web_group(s, group), WEB_GROUP) != 0)
             printf("   set HOOKONCE_WEB_GROUP=%s in " SUPERVISOR_SCRIPTS "/run\n", group);
         puts("   sudo ln -s " SUPERVISOR_SCRIPTS
@@ -122,6 +124,8 @@ static void print_start_steps(const struct setup *s, const struct conf *conf)
                installed_guide("deploy/servers.md", path));
     else if (setup_uses_run_scripts(s))
         print_run_script_steps(s);
+    else if (s->supervised && supervisor_socket() == NULL)
+        puts("   have your supervisor start hookonce");
     else if (s->supervised)
         puts("   hookonce itself reads the changed configuration");
     else if (service_has_systemd())

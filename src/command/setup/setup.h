@@ -184,12 +184,16 @@ enum status setup_rename_user(const struct setup *s, const char *previous) MUST_
 
 /* Returns whether --user names another user than the installation has, and writes that one. */
 bool setup_previous_user(const struct setup *s, char name[USER_NAME_MAX]) MUST_CHECK;
+/* Fails if the services cannot move to s->user. Call it before that user is created. */
+enum status setup_check_new_user(const struct setup *s) MUST_CHECK;
 /* Fails if s->user would lack a secret or the database after a move. Changes nothing. */
 enum status setup_check_move(const struct setup *s, const struct conf *conf,
                              const char *previous) MUST_CHECK;
 /* Gives the previous user's files and state to s->user. The services must be stopped. */
 enum status setup_move(const struct setup *s, const struct conf *conf,
                        const char *previous) MUST_CHECK;
+/* Checks and makes the move that --user asks for, if any, for run scripts that are stopped. */
+enum status setup_move_supervised(const struct setup *s, const struct conf *conf) MUST_CHECK;
 
 /* Returns why setup cannot manage the services, as what it needs, such as "root"; NULL: it can. */
 const char *setup_start_obstacle(const struct setup *s) MUST_CHECK;

@@ -81,17 +81,18 @@ static enum status stop_units(struct buf *restart)
 }
 
 /* Nothing runs meanwhile, so no process meets the other user's files. previous: NULL if those need
- * not change. */
+ * not change. The drop-in comes last: with it, systemd gives the state directory to the new user,
+ * and a move that has failed would look whole. */
 static enum status move_units(const struct setup *s, const struct conf *conf, const char *previous,
                               const struct buf *drop_in)
 {
     struct buf restart;
     enum status status = stop_units(&restart), restarted = ST_NOMEM;
 
-    if (status == ST_OK && drop_in->len > 0)
-        status = setup_write_public(s, USER_DROP_IN, drop_in);
     if (status == ST_OK && previous != NULL)
         status = setup_move(s, conf, previous);
+    if (status == ST_OK && drop_in->len > 0)
+        status = setup_write_public(s, USER_DROP_IN, drop_in);
     if (!buf_failed(&restart))
         restarted = run(restart.data);
     buf_release(&restart);

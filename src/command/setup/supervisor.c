@@ -7,9 +7,12 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+
+#define RESPONDER_SERVICE "/etc/sv/hookonce-responder"
 
 static const struct part {
     const char *socket;
@@ -20,30 +23,62 @@ static const struct part {
     {SERVICES_DASHBOARD_SOCKET, "hookonce-page.socket", "/run/hookonce-dashboard.pid"},
 };
 
+/* An administrator's own script may have the same name, and come without a dispatcher. */
 bool supervisor_has_scripts(void)
 {
-    return access("/etc/sv/hookonce-responder/run", F_OK) == 0;
+    FILE *file = fopen(RESPONDER_SERVICE "/run", "re");
+    char line[512];
+    bool shipped = false;
+
+    if (file == NULL)
+        return false;
+    while (!shipped && fgets(line, sizeof(line), file) != NULL)
+        shipped = strstr(line, "/run-part.sh") != NULL;
+    fclose(file);
+    return shipped;
 }
 
-/* Returns whether a process listens on the socket. *opener: the process that has opened it; 0 if
- * that is unknown, as when the socket's queue is full. */
-static bool is_live(const char *path, pid_t *opener)
+bool supervisor_knows_scripts(void)
+{
+    return access("/etc/service/hookonce-responder", F_OK) == 0 ||
+           access(RESPONDER_SERVICE "/supervise", F_OK) == 0;
+}
+
+/* Connects to a socket, and returns 0 or the errno. *opener: the process that has opened it; 0 if
+ * that is unknown. */
+static int probe(const char *path, pid_t *opener)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     struct ucred peer = {0};
     socklen_t len = sizeof(peer);
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    bool live;
+    int error = 0;
 
     *opener = 0;
     if (fd < 0)
-        return false;
+        return errno;
     snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
-    live = connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0 || errno == EAGAIN;
-    if (live && getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0)
+    if (connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0)
+        error = errno;
+    else if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0)
         *opener = peer.pid;
     close(fd);
-    return live;
+    return error;
+}
+
+/* Returns whether a process listens on the socket, even if its queue is full. */
+static bool is_live(const char *path, pid_t *opener)
+{
+    const int error = probe(path, opener);
+
+    return error == 0 || error == EAGAIN;
+}
+
+bool supervisor_socket_is_stale(const char *path)
+{
+    pid_t opener;
+
+    return probe(path, &opener) == ECONNREFUSED;
 }
 
 /* Returns 0 if there is no such file. */
@@ -84,5 +119,5 @@ const char *supervisor_socket(void)
 
 bool supervisor_is_in_use(void)
 {
-    return supervisor_has_scripts() || supervisor_socket() != NULL;
+    return access(RESPONDER_SERVICE "/run", F_OK) == 0 || supervisor_socket() != NULL;
 }

@@ -11,10 +11,14 @@
 
 /* Returns whether the shipped run scripts have been copied to their place. */
 bool supervisor_has_scripts(void) MUST_CHECK;
+/* Returns whether a supervisor has been given those scripts. */
+bool supervisor_knows_scripts(void) MUST_CHECK;
 /* Returns a socket of hookonce on which something other than its units or its init script listens.
  * NULL: there is none, or this user may not connect to it. */
 const char *supervisor_socket(void) MUST_CHECK;
-/* Returns whether either of these shows a supervisor. */
+/* Returns whether a socket's file has outlived its listener, as spawn-fcgi's does. */
+bool supervisor_socket_is_stale(const char *path) MUST_CHECK;
+/* Returns whether a run script, shipped or not, or a socket shows a supervisor. */
 bool supervisor_is_in_use(void) MUST_CHECK;
 
 #endif

@@ -67,6 +67,21 @@ class Runit(site_with_route.Checks):
         self.assertEqual(self.host.run(sockets), before)
         self.assertEqual(self.host.run("sudo systemctl is-enabled hookonce.target", code=1), "disabled\n")
 
+    def check_stopped_dashboard(self):
+        """spawn-fcgi leaves its socket behind."""
+        self.host.run("sudo sv -w 60 stop /etc/sv/hookonce-dashboard")
+        self.assertIn("page.sock, on which nothing listens: have your supervisor start it", self.host.run("sudo hookonce doctor", code=1))
+        self.host.run("sudo sv -w 60 start /etc/sv/hookonce-dashboard")
+        hook.wait_for(lambda: self.host.curl("/hooks/", "-u", self.login)[0] == 200, 60, "the dashboard")
+
+    def check_move(self):
+        commands = guides.blocks("servers", "Move to another user")[1]
+        for user in "webhooks", "hookonce":
+            self.host.run(commands.replace("webhooks", user))
+            self.await_parts([part.replace("hookonce", user, 1) for part in PARTS])
+            hook.wait_for(lambda: [self.host.curl(path, "-u", self.login)[0] for path in (first_hour.PATH, "/hooks/")] == [405, 200], 60, "lighttpd")
+            self.check_works()
+
     def check_reload(self):
         """Every process is replaced, and no delivery is refused meanwhile."""
         def processes():
@@ -102,6 +117,8 @@ class Runit(site_with_route.Checks):
         self.follow_the_guides()
         self.check_start_is_refused()
         self.check_reload()
+        self.check_stopped_dashboard()
+        self.check_move()
         self.host.reboot()
         self.await_parts(PARTS)
         self.check_works()

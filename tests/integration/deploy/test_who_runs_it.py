@@ -66,6 +66,32 @@ class OwnSupervisor(Server):
         expected = {"webhooks hookonce " + word for word in ("worker", "dispatch")} | {"webhooks /usr/local/lib/hookonce/hookonce.fcgi "}
         hook.wait_for(lambda: expected <= set(self.host.run("ps -e -o user=,args= | awk '{ print $1, $2, $3 }'").splitlines()), what="the services")
 
+    def test_own_script_with_a_shipped_name(self):
+        """It does not come with a dispatcher."""
+        self.host.run("mkdir -p /etc/sv/hookonce-responder; echo 'exec /usr/local/lib/hookonce/spawn-fcgi.sh' >/etc/sv/hookonce-responder/run")
+        said = self.host.run(SETUP + "--forward http://127.0.0.1:3000/")
+        self.assertRegex(said, "(?s)drain = 20s.*have your supervisor start hookonce.*needs a dispatcher")
+        self.assertIn("omit --start", self.host.run(SETUP + "--start", code=2))
+
+    def test_only_root_writes_beside_the_socket(self):
+        """spawn-fcgi, as root, changes the owner of whatever has the socket's name."""
+        self.host.run(SETUP + "; install -d -o hookonce -g www-data -m 750 /run/hookonce")
+        self.spawn("responder", "/run/hookonce/hookonce.sock")
+        self.assertEqual(self.host.run("stat -c %U:%G:%a /run/hookonce"), "root:root:755\n")
+
+    def test_stopped_run_scripts_move_to_another_user(self):
+        self.host.run("cp -r /usr/local/share/hookonce/sv /etc; " + SETUP)
+        self.host.run("setsid /etc/sv/hookonce-responder/run >/dev/null & echo $! >mine")
+        hook.wait_for(lambda: self.host.run(USERS).split() == ["hookonce"], what="the responder")
+        self.assertIn("first stop them", self.host.run("hookonce setup --yes --user webhooks", code=2))
+        self.host.run("kill $(cat mine)")
+        hook.wait_for(lambda: "hookonce.sock" not in self.host.run("ss -lx"), what="the end of the responder")
+        self.assertIn("from hookonce to webhooks", self.host.run("hookonce setup --yes --user webhooks"))
+        self.assertEqual(set(re.findall(JOB_USERS, self.host.path("/etc/cron.d/hookonce").read_text())), {"webhooks"})
+        self.host.run("setsid /etc/sv/hookonce-responder/run >/dev/null & lighty-enable-mod hookonce; service lighttpd start")
+        hook.wait_for(lambda: self.host.run(USERS).split() == ["webhooks"] and self.host.curl(first_hour.PATH)[0] == 405, what="the responder")
+        self.assertIn("processed", self.deliver("evt_1"))
+
 
 class Move(Server):
     def setUp(self):
@@ -120,3 +146,33 @@ class Move(Server):
         self.host.run("sed -i -e /shop.secret/d -e 's,postgresql:///,postgresql://hookonce@/,' /etc/hookonce.conf")
         self.assertRegex(self.move("webhooks", code=None), "(?s)Peer authentication failed.*still run as hookonce")
         self.assertRunsAs("hookonce")
+
+    def test_a_file_that_would_not_change_hands_is_refused(self):
+        self.host.run("groupadd shop; usermod -aG shop hookonce; chgrp shop /etc/hookonce.billing.secret")
+        self.assertRegex(self.move("webhooks", code=1), "(?s)webhooks cannot read /etc/hookonce.billing.secret.*still run as hookonce")
+
+    def test_root_is_refused_before_it_gets_a_role(self):
+        self.assertIn("does not move them to root", self.move("root", code=2))
+        self.assertNotIn("root", self.host.run("cd /; sudo -u postgres psql -Atc 'SELECT rolname FROM pg_roles'").split())
+
+    def test_a_responder_that_the_server_starts_keeps_its_files(self):
+        self.move("www-data")
+        self.host.run("sed '1,/--- hookonce/d' hookonce/httpd-conf/lighttpd-cgi.conf >/etc/lighttpd/conf-available/50-hookonce.conf")
+        self.assertIn("lighttpd starts the responder as www-data", self.move("hookonce", code=2))
+
+    def test_a_failed_move_is_finished_or_taken_back(self):
+        for user in "hookonce", "webhooks":
+            self.host.run("mount --bind -o ro /var/lib/hookonce/home /var/lib/hookonce/home")
+            self.assertRegex(self.move("webhooks", code=None), "(?s)Read-only.*run this command again")
+            self.host.run("umount /var/lib/hookonce/home")
+            self.move(user)
+            self.assertEqual(set(self.host.run("find /var/lib/hookonce /var/log/hookonce -printf '%u\\n'").split()), {user})
+            self.assertRunsAs(user)
+
+    def test_links(self):
+        """The state may be on another disk, but links in it lead to nothing else, even of the same user."""
+        self.host.run("service hookonce stop; mv /var/lib/hookonce /var/disk; ln -s /var/disk /var/lib/hookonce\n"
+                      "mkdir /var/other; install -o hookonce /dev/null /var/other/file; rm -rf /var/disk/alerts\n"
+                      "sudo -u hookonce ln -s /var/other /var/disk/alerts; sudo -u hookonce ln -s /var/other/file /var/disk/home/file")
+        self.move("webhooks", code=None)
+        self.assertEqual(self.host.run("find /var/disk ! -user webhooks; stat -c %U /var/other /var/other/file"), "root\nhookonce\n")
