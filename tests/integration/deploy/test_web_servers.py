@@ -681,6 +681,7 @@ class Spawned(FastCgi):
     @hook.slow
     def test_second_spawner(self):
         """A second start gives up, and takes nothing away from the first."""
+        hook.wait_for(lambda: len(self.web.responders()) == PROCESSES, what="the first one's processes")
         before = set(self.web.responders())
         first, self.web.spawner = self.web.spawner, None
         try:
