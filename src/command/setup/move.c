@@ -144,7 +144,7 @@ enum status setup_check_new_user(const struct setup *s)
     if (s->supervised && !s->dry && supervisor_socket() != NULL)
         return cmd_fail(ST_USAGE,
                         "the services run as %s: to move them, first stop them, under runit "
-                        "with sudo sv -w 60 stop " SUPERVISOR_SCRIPTS,
+                        "with sudo sv -w 90 stop " SUPERVISOR_SCRIPTS,
                         previous);
     return ST_OK;
 }

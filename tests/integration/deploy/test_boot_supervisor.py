@@ -69,9 +69,9 @@ class Runit(site_with_route.Checks):
 
     def check_stopped_dashboard(self):
         """spawn-fcgi leaves its socket behind."""
-        self.host.run("sudo sv -w 60 stop /etc/sv/hookonce-dashboard")
+        self.host.run("sudo sv -w 90 stop /etc/sv/hookonce-dashboard")
         self.assertIn("page.sock, on which nothing listens: have your supervisor start it", self.host.run("sudo hookonce doctor", code=1))
-        self.host.run("sudo sv -w 60 start /etc/sv/hookonce-dashboard")
+        self.host.run("sudo sv -w 90 start /etc/sv/hookonce-dashboard")
         hook.wait_for(lambda: self.host.curl("/hooks/", "-u", self.login)[0] == 200, 60, "the dashboard")
 
     def check_move(self):
