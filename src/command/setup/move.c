@@ -187,20 +187,21 @@ static bool give_tree(int parent, const char *name, enum file_kind kind, const s
 
 static bool give_entries(int directory, enum file_kind kind, const struct move *move)
 {
-    struct dirent **entries;
-    const int count = scandirat(directory, ".", &entries, NULL, NULL);
+    const int fd = openat(directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *entries = fd >= 0 ? fdopendir(fd) : NULL;
+    const struct dirent *entry;
     bool given = true;
 
-    if (count < 0)
+    if (entries == NULL) {
+        if (fd >= 0)
+            close(fd);
         return false;
-    for (int i = 0; i < count; i++) {
-        const char *name = entries[i]->d_name;
-
-        if (given && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
-            given = give_tree(directory, name, kind, move);
-        free(entries[i]);
     }
-    free(entries);
+    while (given && (entry = readdir(entries)) != NULL) {
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            given = give_tree(directory, entry->d_name, kind, move);
+    }
+    closedir(entries);
     return given;
 }
 
