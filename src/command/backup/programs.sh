@@ -85,15 +85,18 @@ restore() {
     sed -i -E '/^[0-9; ]* (EVENT TRIGGER|POLICY) /d' contents
     "$bin/pg_restore" --username=verifier --dbname=scratch --use-list=contents --exit-on-error --no-owner --no-acl --no-comments \
         --no-tablespaces --no-publications --no-subscriptions --no-security-labels dump ||
-        fail "the newest dump does not restore as an ordinary role"
+        fail "the newest dump does not restore as an ordinary role. If one of its objects needs a superuser, test it by hand," \
+            "with the commands that create billing_new in the guide backup.md"
 }
 
+# An application may have a webhook_inbox of its own, in another schema.
 report() {
     sql verifier >result <<'SQL'
 SELECT format($$SELECT 'the newest dump restores, and '
                        || coalesce('its last event arrived at ' || to_char(max(received_at), 'YYYY-MM-DD HH24:MI:SS'), 'has no events')
                   FROM %s$$, oid::regclass)
-  FROM pg_class WHERE relname = 'webhook_inbox' AND relkind = 'r' \gexec
+  FROM pg_class
+ WHERE relname = 'webhook_inbox' AND relnamespace IN (SELECT relnamespace FROM pg_class WHERE relname = 'hookonce_versions') \gexec
 SQL
     [ -s result ] || fail "the newest dump has no inbox"
     cat result

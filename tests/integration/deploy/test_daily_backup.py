@@ -311,6 +311,17 @@ class DailyBackup(unittest.TestCase):
         self.backup("run")
         self.assertRegex(self.backup("verify"), RESTORES)
 
+    def test_an_applications_table_is_not_taken_for_the_inbox(self):
+        """Such a table is the reason for the key schema."""
+        self.sql("CREATE DATABASE shop;\n\\connect shop\nCREATE TABLE webhook_inbox (id int)", "DROP DATABASE shop WITH (FORCE)")
+        url = DATABASE.replace("billing", "shop") + "&schema=hooks"
+        self.use_database(url)
+        self.assertIn("has no inbox", self.backup("run", code=1))
+        self.host.run("cd /; sudo -u postgres hookonce migrate --database '%s'" % url)
+        self.sql("\\connect shop\nGRANT USAGE ON SCHEMA hooks TO hookonce")
+        self.backup("run")
+        self.assertEqual(self.backup("verify"), "the newest dump restores, and has no events\n")
+
     def test_verify_needs_no_server_and_notices_damage(self):
         self.backup("enable")
         self.use_database(DATABASE + "&port=1")
