@@ -200,12 +200,16 @@ static void print_result(const struct repair *repair, int applied, int version)
 }
 
 static const char may_forget_sql[] =
-    "SELECT has_table_privilege('webhook_responders', 'DELETE')::integer";
-static const char forget_sql[] = "DELETE FROM webhook_responders WHERE spool_files IS NULL";
+    "SELECT (has_table_privilege('webhook_responders', 'DELETE')"
+    "        AND has_table_privilege('webhook_workers', 'DELETE'))::integer";
+static const char forget_sql[] =
+    "WITH responders AS (DELETE FROM webhook_responders WHERE spool_files IS NULL)"
+    " DELETE FROM webhook_workers WHERE queue = 'receipts' AND daemon";
 
-/* The responders' heartbeats are as old as the backup, so until their next ones the health check
- * would report that all have stopped. */
-static enum status forget_responders(struct db *db)
+/* The heartbeats of responders and workers are as old as the backup, so until their next ones the
+ * health check would report that all have stopped. Those of dispatchers stay, because the operator
+ * has stopped them for the restore, and may forget to start them. */
+static enum status forget_heartbeats(struct db *db)
 {
     int64_t may = 0;
     enum status status = db_count(db, may_forget_sql, NULL, &may);
@@ -223,7 +227,7 @@ static enum status adopt_restored(struct db *db, const struct cmd *cmd, bool *ad
     if (status == ST_OK)
         status = bindings_refresh(db);
     if (status == ST_OK)
-        status = forget_responders(db);
+        status = forget_heartbeats(db);
     if (status == ST_OK)
         status = audit_record(db, actor, 0);
     return status == ST_OK ? status : cmd_db_fail(db, status);

@@ -1,5 +1,6 @@
 """After a restore, message ids and fencing tokens do not repeat."""
 import os
+import re
 import subprocess
 
 import guides
@@ -64,13 +65,18 @@ class Restored(Forward):
             self.assertFresh(copy.url, () if step == "dispatch" else ("outbox:1",))
 
     def test_the_heartbeats_of_a_backup_raise_no_alarm(self):
-        """But a spool on another host stays known, and a plain migrate hides nothing."""
+        """But a spool on another host and the stopped dispatcher stay known, and a plain migrate hides nothing."""
+        def stopped():
+            return set(re.findall(r"\[(\w+_down|cron_missing)\]", self.hookonce("causes", code=None).stdout))
+        self.write_conf("[alerts]\ncommand = /bin/true\n" + STRIPE + self.sink("crm", "secret = whsec_" + "A" * 32))
+        self.db.sql("""INSERT INTO webhook_workers SELECT queue, 'host 1', true, now() - interval '1 day', now() - interval '1 day'
+                         FROM unnest('{receipts,messages}'::text[]) AS queue""")
         self.db.sql("""INSERT INTO webhook_responders VALUES ('host 1', now() - interval '1 day');
                        INSERT INTO webhook_responders VALUES ('host:/spool', '-infinity', now(), 1, 100, now(), 0, 0)""")
         self.cli("migrate")
-        self.assertIn("[responder_down]", self.hookonce("causes", code=None).stdout)
+        self.assertEqual(stopped(), {"responder_down", "worker_down", "dispatcher_down"})
         self.documented(self.db.url)
-        self.assertNotIn("[responder_down]", self.hookonce("causes", code=None).stdout)
+        self.assertEqual(stopped(), {"dispatcher_down"})
         self.assertEqual(self.db.sql("SELECT process FROM webhook_responders"), [("host:/spool",)])
 
     def test_physical_copy(self):
