@@ -64,20 +64,32 @@ class Restored(Forward):
                 self.assertEqual(self.send(copy.url), ["outbox:1"])
             self.assertFresh(copy.url, () if step == "dispatch" else ("outbox:1",))
 
-    def test_the_heartbeats_of_a_backup_raise_no_alarm(self):
-        """But a spool on another host and the stopped dispatcher stay known, and a plain migrate hides nothing."""
-        def stopped():
-            return set(re.findall(r"\[(\w+_down|cron_missing)\]", self.hookonce("causes", code=None).stdout))
+    def stopped(self):
+        return set(re.findall(r"\[(\w+_down|cron_missing)\]", self.hookonce("status", "--check", code=None).stdout))
+
+    def check_heartbeats(self, daemon, findings):
+        """Yesterday's heartbeats raise no alarm after a restore, unless no new ones follow. A plain migrate hides nothing."""
         self.write_conf("[alerts]\ncommand = /bin/true\n" + STRIPE + self.sink("crm", "secret = whsec_" + "A" * 32))
-        self.db.sql("""INSERT INTO webhook_workers SELECT queue, 'host 1', true, now() - interval '1 day', now() - interval '1 day'
-                         FROM unnest('{receipts,messages}'::text[]) AS queue""")
+        self.db.sql("""UPDATE hookonce_versions SET applied_at = now() - interval '2 days';
+                       INSERT INTO webhook_workers SELECT queue, 'host 1', %s, now() - interval '1 day', now() - interval '1 day'
+                         FROM unnest('{receipts,messages}'::text[]) AS queue""" % daemon)
+        self.cli("migrate")
+        self.assertLessEqual(findings, self.stopped())
+        self.documented(self.db.url)
+        self.assertEqual(self.stopped(), set())
+        self.db.sql("UPDATE webhook_workers SET seen_at = seen_at - interval '2 hours', alive_until = alive_until - interval '2 hours'")
+        self.assertEqual(self.stopped(), findings)
+
+    def test_the_heartbeats_of_services_raise_no_alarm(self):
+        """A spool on another host stays known."""
         self.db.sql("""INSERT INTO webhook_responders VALUES ('host 1', now() - interval '1 day');
                        INSERT INTO webhook_responders VALUES ('host:/spool', '-infinity', now(), 1, 100, now(), 0, 0)""")
-        self.cli("migrate")
-        self.assertEqual(stopped(), {"responder_down", "worker_down", "dispatcher_down"})
-        self.documented(self.db.url)
-        self.assertEqual(stopped(), {"dispatcher_down"})
+        self.assertIn("responder_down", self.stopped())
+        self.check_heartbeats("true", {"worker_down", "dispatcher_down"})
         self.assertEqual(self.db.sql("SELECT process FROM webhook_responders"), [("host:/spool",)])
+
+    def test_the_heartbeats_of_cron_raise_no_alarm(self):
+        self.check_heartbeats("false", {"cron_missing"})
 
     def test_physical_copy(self):
         """A snapshot has the same identity, so it needs the command. A recovery ends on a new timeline."""
