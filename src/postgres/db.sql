@@ -19,8 +19,11 @@ SELECT pg_catalog.num_nulls(
   pg_catalog.set_config('lock_timeout', $lock_ms, true),
   pg_catalog.set_config('standard_conforming_strings', 'on', true),
   -- Compiling takes far longer than our statements do. The inflated cost of a plan node that is
-  -- disabled but unavoidable would trigger it, as with enable_seqscan or enable_nestloop off.
+  -- disabled but unavoidable would trigger it, as with enable_seqscan off.
   pg_catalog.set_config('jit', 'off', true),
+  -- Without nested loops, a join that looks up a few keys would read the whole table.
+  CASE WHEN pg_catalog.current_setting('enable_nestloop') OPERATOR(pg_catalog.=) 'off'
+       THEN pg_catalog.set_config('enable_nestloop', 'on', true) END,
   -- PostgreSQL before 17 lacks this setting.
   CASE WHEN NOT pg_catalog.current_setting('transaction_timeout', true) OPERATOR(pg_catalog.=) '0'
        THEN pg_catalog.set_config('transaction_timeout', '0', true) END,
