@@ -65,7 +65,7 @@ ACTIONS = {
                    "until": ("1d", {"missed-old", "ledger"}), "all": ("", {"missed-old", "missed-new", "missed-failure", "missed-unhandled", "ledger"})}),
     "purge": ("", {"done-40d"},
               {"payload": ("5d", {"done-40d", "done-10d"}), "keys": ("35d", {"-done-40d"}), "force": ("", {"-done-40d", "done-10d"}, "--keys 20d --payload 5d"),
-               "dead-lettered": ("5d", {"done-40d", "old"}), "outbox": ("5d", {"done-40d", "m-sent"}),
+               "dead-lettered": ("5d", {"done-40d", "old", "m-old"}), "outbox": ("5d", {"done-40d", "m-sent"}),
                "reviews": ("5d", {"done-40d", "-review 9002"}), "responses": ("5d", {"done-40d", "-responses"})}),
     "erase": ("kim@example.com --yes", {"delivered", "noise"},
               {"endpoint": ("shop", {"delivered"}), "field": ("contact", {"noise"}), "unprocessed": ("", {"delivered", "noise", "plain"})}),

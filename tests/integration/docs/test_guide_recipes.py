@@ -74,5 +74,5 @@ class Addresses(hook.Case):
 
     def test_nginx(self):
         """The location that setup writes takes /hookonce/ too."""
-        self.check("nginx", "nginx.conf", lambda text: text.replace("^/webhooks", "^/(hookonce|webhooks)")
+        self.check("nginx", "nginx.conf", lambda text: text.replace("/webhooks(/|$)", "/(hookonce|webhooks)(/|$)")
                    .replace("client_max_body_size", self.rules(2) + "client_max_body_size"))

@@ -213,7 +213,7 @@ class Rows(Forward):
         self.assertApplied(digest)
         self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.app.requests}), 2)
         self.acme("id = digest", "recurring = *", "duplicate_window = 1h")
-        self.undone.add("recurring")
+        self.undone.update(("recurring", "duplicate_window"))
         self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '2 hours', last_delivery_at = now() - interval '2 hours'")
         self.post("accepted")
         self.assertApplied(digest + "~0000000002")
