@@ -681,6 +681,9 @@ class Spawned(FastCgi):
     @hook.slow
     def test_second_spawner(self):
         """A second start gives up, and takes nothing away from the first."""
+        self.kill_spawner()  # earlier tests have left assistants, or killed processes until multiwatch gave them up
+        hook.wait_for(lambda: not self.web.responders(), what="the processes to end")
+        self.web.spawn()
         hook.wait_for(lambda: len(self.web.responders()) == PROCESSES, what="the first one's processes")
         before = set(self.web.responders())
         first, self.web.spawner = self.web.spawner, None
