@@ -66,7 +66,14 @@ class Drains(Logged):
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda name: self.deliver(event(name), t=int(self.clock.now())), "abcd"))
         self.assertEqual((self.statements(PRIVILEGES), self.statements(HEARTBEAT), len(self.app.requests)), (1, 2, 5))
-        self.assertEqual(self.statements("SELECT CASE WHEN name IN"), 1, "the heartbeats' privilege is checked once")
+
+    def test_a_drain_checks_the_privilege_once_for_both_heartbeats(self):
+        """With one delivery, because concurrent drains may each take the upkeep of one queue."""
+        self.deliver(event("evt_0"), t=int(self.clock.now()))
+        self.clock.advance(60)
+        self.log_from_here()
+        self.deliver(event("evt_1"), t=int(self.clock.now()))
+        self.assertEqual((self.statements(HEARTBEAT), self.statements("SELECT CASE WHEN name IN")), (2, 1))
 
     def test_the_upkeep_of_cron_counts(self):
         self.drain_queue()
