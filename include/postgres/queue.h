@@ -118,6 +118,10 @@ enum status queue_drain(const struct queue *q, int64_t *next_due) MUST_CHECK;
 void queue_leave(const struct queue *q);
 /* Records a request for healthz that starts a drain as a scheduled run. Needs a ready session. */
 void queue_note_healthz(struct db *db);
+/* Moves the heartbeats of a restored database to the present. They are as old as the backup, so
+ * until the next ones the health check would report that every service and cron job has stopped.
+ * One that does not return is still reported. Does nothing without the privileges. */
+enum status queue_renew_heartbeats(struct db *db) MUST_CHECK;
 
 /* Works until a stop is asked for or until_ms. With drain also ends when nothing is due, or with
  * the first failure, which is returned. Without drain waits for an unavailable database. */

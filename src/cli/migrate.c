@@ -6,6 +6,7 @@
 #include "common/audience.h"
 #include "common/text.h"
 #include "outbox/restore.h"
+#include "postgres/queue.h"
 
 #include <stdio.h>
 
@@ -199,30 +200,6 @@ static void print_result(const struct repair *repair, int applied, int version)
     printf("\n");
 }
 
-static const char may_renew_sql[] =
-    "SELECT (has_table_privilege('webhook_responders', 'DELETE')\n"
-    "        AND has_table_privilege('webhook_workers', 'UPDATE'))::integer";
-
-/* Forgets the responders, and moves the other heartbeats so that the newest is from now. */
-static const char renew_sql[] =
-    "WITH responders AS (DELETE FROM webhook_responders WHERE spool_files IS NULL),\n"
-    "     gap AS (SELECT now() - max(seen_at) AS length FROM webhook_workers\n"
-    "              WHERE queue IN ('receipts', 'messages'))\n"
-    "UPDATE webhook_workers\n"
-    "   SET seen_at = seen_at + length, alive_until = alive_until + length\n"
-    "  FROM gap\n"
-    " WHERE queue IN ('receipts', 'messages') AND alive_until < now()";
-
-/* The heartbeats are as old as the backup, so until the next ones the health check would report
- * that every service and cron job has stopped. One that does not return is still reported. */
-static enum status renew_heartbeats(struct db *db)
-{
-    int64_t may = 0;
-    enum status status = db_count(db, may_renew_sql, NULL, &may);
-
-    return may > 0 ? db_query(db, renew_sql, NULL, NULL) : status;
-}
-
 static enum status adopt_restored(struct db *db, const struct cmd *cmd, bool *advanced)
 {
     struct command c = {.cmd = cmd, .db = db};
@@ -233,7 +210,7 @@ static enum status adopt_restored(struct db *db, const struct cmd *cmd, bool *ad
     if (status == ST_OK)
         status = bindings_refresh(db);
     if (status == ST_OK)
-        status = renew_heartbeats(db);
+        status = queue_renew_heartbeats(db);
     if (status == ST_OK)
         status = audit_record(db, actor, 0);
     return status == ST_OK ? status : cmd_db_fail(db, status);

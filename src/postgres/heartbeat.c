@@ -100,3 +100,11 @@ void queue_note_healthz(struct db *db)
     db_until(db, clock_ms() + WRITE_MS);
     write_row(db, "receipts", "healthz", false, 0);
 }
+
+enum status queue_renew_heartbeats(struct db *db)
+{
+    int64_t may = 0;
+    enum status status = db_count(db, heartbeat_may_renew_sql, NULL, &may);
+
+    return may > 0 ? db_query(db, heartbeat_renew_sql, NULL, NULL) : status;
+}
