@@ -141,7 +141,7 @@ enum status setup_check_new_user(const struct setup *s)
             ST_USAGE,
             "%s starts the responder as %s, which would lose its files: omit --user, or first make the server use " SERVICES_SOCKET,
             s->server->unit, previous);
-    if (s->supervised && !s->dry && supervisor_socket() != NULL)
+    if (s->supervised && !s->dry && supervisor_any_socket_is_live())
         return cmd_fail(ST_USAGE,
                         "the services run as %s: to move them, first stop them, under runit "
                         "with sudo sv -w 90 stop " SUPERVISOR_SCRIPTS,

@@ -81,6 +81,17 @@ bool supervisor_socket_is_stale(const char *path)
     return probe(path, &opener) == ECONNREFUSED;
 }
 
+bool supervisor_any_socket_is_live(void)
+{
+    pid_t opener;
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        if (is_live(parts[i].socket, &opener))
+            return true;
+    }
+    return false;
+}
+
 /* Returns 0 if there is no such file. */
 static long read_pid(const char *path)
 {

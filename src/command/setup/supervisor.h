@@ -16,6 +16,8 @@ bool supervisor_knows_scripts(void) MUST_CHECK;
 /* Returns a socket of hookonce on which something other than its units or its init script listens.
  * NULL: there is none, or this user may not connect to it. */
 const char *supervisor_socket(void) MUST_CHECK;
+/* Returns whether anything listens on a socket of hookonce, even its units or its init script. */
+bool supervisor_any_socket_is_live(void) MUST_CHECK;
 /* Returns whether a socket's file has outlived its listener, as spawn-fcgi's does. */
 bool supervisor_socket_is_stale(const char *path) MUST_CHECK;
 /* Returns whether a run script, shipped or not, or a socket shows a supervisor. */

@@ -92,6 +92,11 @@ class OwnSupervisor(Server):
         hook.wait_for(lambda: self.host.run(USERS).split() == ["webhooks"] and self.host.curl(first_hour.PATH)[0] == 405, what="the responder")
         self.assertIn("processed", self.deliver("evt_1"))
 
+    def test_copied_run_scripts_do_not_move_a_running_init_script(self):
+        self.host.run(SETUP + "--start; cp -r /usr/local/share/hookonce/sv /etc")
+        self.assertIn("first stop them", self.host.run("hookonce setup --yes --user webhooks", code=2))
+        self.assertEqual(self.host.run("stat -c %U /var/lib/hookonce"), "hookonce\n")
+
 
 class Move(Server):
     def setUp(self):
