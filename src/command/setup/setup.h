@@ -199,6 +199,9 @@ enum status setup_move_supervised(const struct setup *s, const struct conf *conf
 const char *setup_start_obstacle(const struct setup *s) MUST_CHECK;
 /* Starts the services, tests and reloads the web server, and runs doctor. */
 enum status setup_start(const struct setup *s) MUST_CHECK;
+/* Gives the user of --user to systemd's units, if there are any, and starts or stops none. A timer,
+ * such as that of reconcile, may be enabled beside the run scripts. */
+enum status setup_name_user_in_units(const struct setup *s) MUST_CHECK;
 
 /* Prints how to enable the web server's snippets. */
 void setup_print_enabling(const struct setup *s);

@@ -110,6 +110,23 @@ static enum status set_user(const struct setup *s, const struct conf *conf, cons
     return status;
 }
 
+enum status setup_name_user_in_units(const struct setup *s)
+{
+    struct buf drop_in;
+    enum status status;
+
+    if (!s->user_given || s->dry || !service_has_systemd() ||
+        !service_is_installed("hookonce.target"))
+        return ST_OK;
+    status = prepare_drop_in(s, &drop_in);
+    if (status == ST_OK && drop_in.len > 0)
+        status = setup_write_public(s, USER_DROP_IN, &drop_in);
+    if (status == ST_OK && drop_in.len > 0)
+        status = run("systemctl daemon-reload");
+    buf_release(&drop_in);
+    return status;
+}
+
 static bool is_dashboard_masked(void)
 {
     struct buf output = {0};

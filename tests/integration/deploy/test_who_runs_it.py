@@ -97,6 +97,16 @@ class OwnSupervisor(Server):
         self.assertIn("first stop them", self.host.run("hookonce setup --yes --user webhooks", code=2))
         self.assertEqual(self.host.run("stat -c %U /var/lib/hookonce"), "hookonce\n")
 
+    def test_timers_beside_the_run_scripts_follow_the_user(self):
+        """As another user, the timer of reconcile could not read the configuration, and systemd would give it the logs."""
+        self.host.run("cp -r /usr/local/share/hookonce/sv /etc; mkdir -p /run/systemd/system\n"
+                      "printf '#!/bin/sh\\necho $1 >>/run/asked\\n' >/usr/local/bin/systemctl; chmod 755 /usr/local/bin/systemctl\n"
+                      "pg_ctlcluster --skip-systemctl-redirect $(ls /etc/postgresql) main start")
+        for user, command in ("webhooks", SETUP), ("hookonce", "hookonce setup --yes "):
+            self.host.run("rm -f /run/asked; %s --user %s" % (command, user))
+            self.assertEqual(self.host.run("cat /etc/systemd/system/hookonce-.service.d/user.conf"), "[Service]\nUser=%s\nGroup=\n" % user)
+            self.assertIn("daemon-reload", self.host.run("cat /run/asked").split())
+
 
 class Move(Server):
     def setUp(self):
