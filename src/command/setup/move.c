@@ -72,7 +72,8 @@ static enum status find_accounts(const struct setup *s, const char *previous, st
 {
     if (find_account(previous, &move->old) && find_account(s->user, &move->new))
         return ST_OK;
-    return cmd_fail(ST_INTERNAL, "could not look up the users %s and %s", previous, s->user);
+    (void)cmd_fail(ST_INTERNAL, "could not look up the users %s and %s", previous, s->user);
+    return ST_INTERNAL;
 }
 
 /* Root's group does not show that a file is meant for one of its members. */
