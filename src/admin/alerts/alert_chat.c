@@ -51,15 +51,15 @@ static void add_teams(struct jsonbuild root, char *text)
 /* The first row whose pattern matches the URL decides. */
 static const struct service {
     const char *pattern;
-    enum message_style style;
     void (*add)(struct jsonbuild root, char *text); /* NULL: "text" is enough */
+    enum message_style style;
     bool must_wait; /* without wait=true, the service reports success for a message it has not saved
                      */
 } services[] = {
-    {"*/api/*webhooks/[0-9]*/*/slack*", STYLE_SLACK, NULL, false},
-    {"*/api/*webhooks/[0-9]*/*", STYLE_MARKDOWN, add_discord, true},
-    {"*/workflows/*/triggers/*/paths/invoke*", STYLE_PLAIN, add_teams, false},
-    {"*", STYLE_SLACK, NULL, false},
+    {"*/api/*webhooks/[0-9]*/*/slack*", NULL, STYLE_SLACK, false},
+    {"*/api/*webhooks/[0-9]*/*", add_discord, STYLE_MARKDOWN, true},
+    {"*/workflows/*/triggers/*/paths/invoke*", add_teams, STYLE_PLAIN, false},
+    {"*", NULL, STYLE_SLACK, false},
 };
 
 static const struct service *service_of(const char *url)
