@@ -1,5 +1,6 @@
 """Costs that must not grow with the history: purge, queues beside an open snapshot or with stale statistics, payload writes, status."""
 import json
+import re
 import time
 
 import dispatch_case
@@ -63,7 +64,8 @@ class Costs(dispatch_case.Dispatch):
         for published_at in (OLD, "now()", "'infinity'"):
             self.db.sql(MESSAGES % (published_at, 3000))
         self.db.sql("UPDATE outbox SET delivered_to = '{out}' WHERE isfinite(published_at)")
-        self.assertRegex(self.hookonce("purge", "--outbox", "30d").stdout, "(?s)^3000 messages .*3000 payloads redacted")
+        result = re.sub(r"(?m)^ +\d+ %.* left\n", "", self.hookonce("purge", "--outbox", "30d").stdout)  # a long run prints its progress
+        self.assertRegex(result, "(?s)^3000 messages .*3000 payloads redacted")
         self.db.sql("VACUUM ANALYZE")
         self.db.flush_statistics()
         before = self.reads("webhook_inbox") + self.reads("outbox")
