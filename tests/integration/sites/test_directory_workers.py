@@ -1,5 +1,6 @@
 """worker and dispatch for a directory: fair turns, isolated failures, and changes without a restart."""
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -104,6 +105,12 @@ class Workers(Directory):
             shutil.copy(CONF + "/hookonce-sites.conf", unit + ".d")
         run = subprocess.run(["systemd-analyze", "verify", "--man=no", "--recursive-errors=no", *units], capture_output=True, text=True)
         self.assertEqual((run.returncode, run.stderr), (0, ""))
+
+    def test_the_drop_in_overrides_the_user_of_setup(self):
+        """systemd applies drop-ins in the order of their names, and setup --user writes user.conf."""
+        for path in CONF + "/hookonce-sites.conf", hook.ROOT + "/src/doc/scale/sites.md":
+            name, = re.findall(r"\.service\.d/(\S+)", read(path))
+            self.assertGreater(name, "user.conf", path)
 
     @hook.slow
     def test_sites_come_change_and_go(self):
