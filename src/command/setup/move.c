@@ -21,10 +21,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define OWN_FILES  "/etc/hookonce" /* begins the paths of the configuration's files */
-#define LOGS       "/var/log/hookonce"
-#define SAME_USER  ((uid_t)-1)
-#define SAME_GROUP ((gid_t)-1)
+#define OWN_FILES "/etc/hookonce" /* begins the paths of the configuration's files */
+#define LOGS      "/var/log/hookonce"
+
+static const uid_t same_user = (uid_t)-1;
+static const gid_t same_group = (gid_t)-1;
 
 struct account {
     uid_t user;
@@ -170,8 +171,8 @@ static bool give_file(int fd, const struct stat *st, enum file_kind kind, const 
 {
     const bool is_owned = st->st_uid == move->old.user;
     const bool is_shared = kind == FILE_CONFIGURATION && has_group_of(st, &move->old);
-    uid_t user = is_owned ? move->new.user : SAME_USER;
-    gid_t group = SAME_GROUP;
+    uid_t user = is_owned ? move->new.user : same_user;
+    gid_t group = same_group;
 
     if (!is_owned && !is_shared)
         return true;
@@ -252,7 +253,7 @@ static enum status give_files(const struct setup *s, const struct move *move)
 static enum status share_logins(const struct setup *s, const struct account *new)
 {
     if (access(WEB_USERS, F_OK) != 0 || user_can_read(s->user, WEB_USERS) ||
-        chown(WEB_USERS, new->user, SAME_GROUP) == 0)
+        chown(WEB_USERS, new->user, same_group) == 0)
         return ST_OK;
     return cmd_fail(ST_IO, "cannot give " WEB_USERS " to the user %s: %s", s->user,
                     strerror(errno));
