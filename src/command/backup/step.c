@@ -17,6 +17,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+/* GCC's analyzer takes the child's standard streams for leaks. */
+#if __GNUC__ >= 13
+#pragma GCC diagnostic ignored "-Wanalyzer-fd-leak"
+#endif
+
 enum { POLL_MS = 50, MESSAGE_MAX = 4096, RESERVE_BYTES = 256 << 20, RESERVE_PERCENT = 5 };
 
 extern const char programs_sh[];
