@@ -39,7 +39,7 @@ static const struct hold_kind {
          ". If you have unsubscribed from the type on purpose, such reviews end about 30 days after its last receipt. To end them sooner, change the path or the types of any other host's webhook that has both this type and the endpoint's path",
          .is_own = true, .is_final = true},
     [HOLD_NO_ARRIVAL] =
-        {"were not fetched, because nothing has arrived since, so the route may have had them directly",
+        {"were not fetched, because nothing has arrived since, so another program or the route may have had them directly",
          IF_NOT_HAD, CHECK_WEBHOOK, .is_own = true},
     [HOLD_EARLY] =
         {"were not fetched, because they are older than the endpoint's receipts, so the route or another program may have had them",
