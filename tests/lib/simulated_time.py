@@ -76,6 +76,13 @@ class Clock:
         return monday
 
 
+def cluster_clock():
+    """Restarts this file's cluster on a new Clock, and returns that."""
+    clock = Clock(hook.SERVER)
+    hook.cluster("restart", env={**os.environ, **clock.env})
+    return clock
+
+
 def age(db, seconds):
     """Moves every time in hookonce's tables into the past. No dispatcher may be sending."""
     updates = db.sql("SELECT format('UPDATE %%I SET %%s', relname, string_agg(format('%%1$I = %%1$I - interval ''%s s''', attname), ', '))"

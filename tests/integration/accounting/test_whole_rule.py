@@ -19,7 +19,7 @@ from accounting_faults import Fault, each, endpoint, reconfigure
 from accounting_site import BOUND, FORWARDS
 from simulated_time import DAY, HOUR, MINUTE
 
-FIRST, _, LAST = os.environ.get("HISTORY_SEEDS", "1-12").partition("-")
+SEEDS = hook.seeds(os.environ.get("HISTORY_SEEDS", "1-12"))
 
 # The findings that can account for an event, by whether it has a receipt.
 NOT_STORED = {"deliveries_failed", "deliveries_rejected", "deliveries_misrouted"}
@@ -208,5 +208,5 @@ class WholeRule(simulated_site.Case):
                 self.assertEqual((history.unaccounted(findings), history.unnoticed), ([], []), "\n".join(site.log))
 
 
-for number in range(int(FIRST), int(LAST or FIRST) + 1):
+for number in SEEDS:
     setattr(WholeRule, "test_history_%d" % number, lambda self, seed=number: self.play(seed))

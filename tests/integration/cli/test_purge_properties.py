@@ -47,12 +47,6 @@ REFUSE = "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN 
 WHOLE, REDACTED, DELETED = "whole", "redacted", "deleted"
 
 
-def seeds():
-    """From a list such as 3,10-20."""
-    ranges = [item.split("-") for item in os.environ.get("PURGE_SEEDS", SEEDS).split(",")]
-    return [seed for ends in ranges for seed in range(int(ends[0]), int(ends[-1]) + 1)]
-
-
 def ago(days):
     return "now() - interval '%f days'" % days
 
@@ -347,7 +341,7 @@ class Properties(Case):
                          sum(kind == "receipt" and fate == WHOLE and name.split("_")[2:3] == ["dead"] for (kind, name), fate in fates.items()))
 
 
-for _seed in seeds():
+for _seed in hook.seeds(os.environ.get("PURGE_SEEDS", SEEDS)):
     setattr(Properties, "test_seed_%d" % _seed, functools.partialmethod(Properties.check, _seed))
 
 

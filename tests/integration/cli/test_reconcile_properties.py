@@ -15,21 +15,12 @@ import simulated_time
 SEEDS = "0,1,3,10,43,44,46,5019"
 
 
-def seeds():
-    """From a list such as 3,10-20."""
-    ranges = [item.split("-") for item in os.environ.get("RECONCILE_SEEDS", SEEDS).split(",")]
-    return [seed for ends in ranges for seed in range(int(ends[0]), int(ends[-1]) + 1)]
-
-
 @pytest.fixture(scope="module")
 def clock(cluster):
-    """Restarts this file's cluster on a simulated clock."""
-    clock = simulated_time.Clock(hook.SERVER)
-    hook.cluster("restart", env={**os.environ, **clock.env})
-    return clock
+    return simulated_time.cluster_clock()
 
 
-@pytest.mark.parametrize("seed", seeds())
+@pytest.mark.parametrize("seed", hook.seeds(os.environ.get("RECONCILE_SEEDS", SEEDS)))
 def test_history(clock, seed):
     world, excuses = account_oracle.play(seed, clock)
     print(json.dumps({"seed": seed, "reviews": len(world.reviews_opened), "violations": sorted(world.violations), "excuses": sorted(excuses)}))

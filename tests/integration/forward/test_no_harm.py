@@ -234,9 +234,7 @@ class WithoutKeys(HourlyCron):
 
 @functools.lru_cache(None)
 def shifted_cluster():
-    clock = simulated_time.Clock(hook.SERVER)
-    hook.cluster("restart", env={**os.environ, **clock.env})
-    return clock
+    return simulated_time.cluster_clock()
 
 
 class NoHarm:

@@ -15,22 +15,13 @@ from queue_history import History
 SEEDS = "11,159,195,198,1001,1002"
 
 
-def seeds():
-    """From a list such as 3,10-20."""
-    ranges = [item.split("-") for item in (os.environ.get("MODEL_SEED") or os.environ.get("MODEL_SEEDS") or SEEDS).split(",")]
-    return [seed for ends in ranges for seed in range(int(ends[0]), int(ends[-1]) + 1)]
-
-
 @pytest.fixture(scope="module")
 def clock(cluster):
-    """Restarts this file's cluster on a simulated clock."""
-    clock = simulated_time.Clock(hook.SERVER)
-    hook.cluster("restart", env={**os.environ, **clock.env})
-    return clock
+    return simulated_time.cluster_clock()
 
 
 @hook.slow
-@pytest.mark.parametrize("seed", seeds())
+@pytest.mark.parametrize("seed", hook.seeds(os.environ.get("MODEL_SEED") or os.environ.get("MODEL_SEEDS") or SEEDS))
 def test_history(clock, seed):
     with contextlib.closing(History(clock, seed)) as history:
         history.play()

@@ -185,8 +185,7 @@ class SameEffect(unittest.TestCase):
             return short.db.sql(COVERED)[0]
 
     def test_random_histories(self):
-        first, _, last = os.environ.get("STATEMENT_SEEDS", "1-3").partition("-")
-        covered = [self.play(seed) for seed in range(int(first), int(last or first) + 1)]
+        covered = [self.play(seed) for seed in hook.seeds(os.environ.get("STATEMENT_SEEDS", "1-3"))]
         if "STATEMENT_SEEDS" not in os.environ:
             self.assertEqual([case for case, *seen in zip(CASES, *covered) if "t" not in seen], [], "the short statement has not met these")
 

@@ -40,8 +40,7 @@ class Case(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.clock = simulated_time.Clock(hook.SERVER)
-        hook.cluster("restart", env={**os.environ, **cls.clock.env})
+        cls.clock = simulated_time.cluster_clock()
         create_templates()
 
 
