@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/digest.h"
+#include "common/version.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,11 +22,12 @@ enum {
 const char prepared_sql[] = "SELECT name FROM pg_catalog.pg_prepared_statements";
 
 /* Names a statement by a hash of the text: equal names stand for equal statements in every
- * process. */
+ * process. The release counts too, because another one may give the same text other parameters, and
+ * a pooler's sessions outlast an upgrade. */
 static size_t name_by_text(struct prepared *prepared)
 {
     return (size_t)snprintf(prepared->name, sizeof(prepared->name), PREFIX "%016" PRIx64,
-                            digest_quick(prepared->sql));
+                            digest_quick(prepared->sql) ^ digest_quick(HOOKONCE_VERSION));
 }
 
 static struct prepared *find_prepared(struct db *db, const char *sql)

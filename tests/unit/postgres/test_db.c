@@ -1,11 +1,13 @@
 /* db: one session, one round trip, and what happens when it breaks. */
 #include "common/clock.h"
+#include "common/digest.h"
 #include "database.h"
 #include "postgres/db_hosts.h"
 #include "postgres/db_session.h"
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -148,6 +150,22 @@ Test(db, a_session_that_others_used)
         cr_expect_eq(run(other, sql), ST_OK, "%s", db_error(other));
     cr_expect(other->shared && !other->unprepared);
     db_free(other);
+    db_free(db);
+}
+
+/* A pooler's session outlasts an upgrade, and a release may give the same text other parameters. Up
+ * to 1.10.0, a statement was named by its text alone. */
+Test(db, a_session_that_an_earlier_release_used)
+{
+    static const char sql[] = "SELECT 4 AS mine";
+    struct db *db = test_session();
+    char prepare[200];
+
+    snprintf(prepare, sizeof(prepare), "PREPARE hookonce_%016" PRIx64 " (bigint) AS %s",
+             digest_quick(sql), sql);
+    test_run(db, prepare);
+    for (int i = 0; i < 3; i++)
+        cr_expect_eq(run(db, sql), ST_OK, "%s", db_error(db));
     db_free(db);
 }
 
