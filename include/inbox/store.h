@@ -16,6 +16,9 @@ struct store_state {
 /* Returns whether the event is lost unless the database takes it now. */
 bool store_is_last_chance(const struct request *r) MUST_CHECK;
 
+/* Returns whether the request needs no query besides its receive statement, as a batch requires. */
+bool store_takes_one_statement(const struct request *r) MUST_CHECK;
+
 /* Commits the request, and repeats the whole transaction when that may help: twice at most, or
  * until the deadline where the provider never repeats a request. After a failure,
  * r->result.awaits_retry says whether the event was kept nevertheless. */

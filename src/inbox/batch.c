@@ -7,12 +7,9 @@
  * its events in the order of their ids, so batches, lists and single requests cannot deadlock. */
 #include "inbox/batch.h"
 
-#include "awaited.h"
 #include "common/clock.h"
 #include "duplicates.h"
 #include "inbox/pipeline.h"
-#include "inbox/receipt_key.h"
-#include "inbox/text_receipt.h"
 #include "plan.h"
 #include "postgres/db_read_only.h"
 
@@ -39,9 +36,7 @@ struct batch_item {
 /* Returns whether the request needs no query besides its statement, and then its plan. */
 static bool plan_batched(const struct request *r, struct plan *plan)
 {
-    if (r->elements.get != NULL || r->event.unreadable != NULL ||
-        receipt_key_is_missing(&r->event) || r->signature.digest_len > 0 ||
-        receipt_key_needs_query(r) || awaited_needs_key(r) || text_receipt_may_exist(r))
+    if (!store_takes_one_statement(r))
         return false;
     *plan = plan_event(r, &r->event, clock_ms() + BATCH_MS);
     return true;
