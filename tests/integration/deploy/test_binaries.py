@@ -16,7 +16,7 @@ def elf(program, *options):
 
 
 class Binary(unittest.TestCase):
-    @unittest.skipIf(hook.SANITIZED, "needs a build without sanitizers")
+    @unittest.skipIf(hook.INSTRUMENTED, "needs a build without sanitizers or coverage")
     @hook.long
     def test_hardened(self):
         for program in PROGRAMS:
@@ -50,7 +50,7 @@ class Binary(unittest.TestCase):
                     self.assertEqual(b"HOOKONCE_FAULT" in f.read(), there, folder + name)
 
 
-@unittest.skipIf(hook.SANITIZED, "needs a build without sanitizers")
+@unittest.skipIf(hook.INSTRUMENTED, "needs a build without sanitizers or coverage")
 class Hosting(hook.Case):
     @hook.slow
     def test_needs_nothing(self):

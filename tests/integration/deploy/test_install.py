@@ -37,7 +37,7 @@ def tree(folder):
     return found
 
 
-@unittest.skipIf(hook.SANITIZED, "needs a build without sanitizers")
+@unittest.skipIf(hook.INSTRUMENTED, "needs a build without sanitizers or coverage")
 class Install(unittest.TestCase):
     @hook.slow
     def test_prefix(self):
@@ -194,7 +194,7 @@ class Install(unittest.TestCase):
 
 
 @hook.slow
-@unittest.skipIf(hook.SANITIZED, "needs a build without sanitizers")
+@unittest.skipIf(hook.INSTRUMENTED, "needs a build without sanitizers or coverage")
 @unittest.skipUnless(os.path.exists(os.path.join(hook.ROOT, ".git")), "this checkout lacks a repository to clone")
 class Clone(hook.Case):
     def test_main_job(self):

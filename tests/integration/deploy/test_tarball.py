@@ -37,7 +37,7 @@ class Configuration(unittest.TestCase):
 
 
 @hook.slow
-@unittest.skipIf(hook.SANITIZED, "needs a build without sanitizers")
+@unittest.skipIf(hook.INSTRUMENTED, "needs a build without sanitizers or coverage")
 @unittest.skipIf(os.getuid() != 0, "it makes systems in folders, which takes root")
 class Archive(unittest.TestCase):
     @classmethod

@@ -40,7 +40,7 @@ listen https
 
 
 def is_possible():
-    return os.geteuid() == 0 and not hook.SANITIZED and not subprocess.run(["unshare", "-mnipf", "true"], capture_output=True).returncode
+    return os.geteuid() == 0 and not hook.INSTRUMENTED and not subprocess.run(["unshare", "-mnipf", "true"], capture_output=True).returncode
 
 
 class PrivateServer(Container):
