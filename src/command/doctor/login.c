@@ -183,9 +183,9 @@ void doctor_login(struct doctor *d, const char *path, const char *user)
     if (!web_server_uses(server, &server->dashboard, "HOOKONCE_USERS"))
         doctor_report(d, DOCTOR_FAILED, "dashboard",
                       "another site's login can open it: run sudo chown hookonce " WEB_USERS
-                      ", add %s in %s, and reload %s; see \"Protect the dashboard\" in %s",
+                      ", add %s in %s, and reload %s; see release 1.3.0 in %s",
                       server->login_lines, dashboard_file(server), server->unit,
-                      installed_guide("releases/older-upgrades.md", guide));
+                      installed_guide("CHANGELOG.md", guide));
     else if (web_server_uses(server, &server->dashboard, SERVICES_DASHBOARD_SOCKET))
         check_logins(d, server, user);
     check_https(d, server);

@@ -77,10 +77,8 @@ class Production(unittest.TestCase):
 
 class Releases(unittest.TestCase):
     def test_every_release_has_a_row_and_its_steps(self):
-        current, previous, *older = re.findall(r"(?m)^\| \[?(\d+\.\d+\.\d+)", guides.read("upgrading"))
-        self.assertEqual([page.stem for page in GUIDES if page.stem[0].isdigit()], [current])
-        for guide, releases in (current, [previous]), ("older-upgrades", older):
-            self.assertEqual(re.findall(r"(?m)^## From ([\d.]+)$", guides.read(guide)), releases)
+        released = re.findall(r"(?m)^\| \[?(\d+\.\d+\.\d+)", guides.read("upgrading"))
+        self.assertEqual(re.findall(r"(?m)^## ([\d.]+)$", guides.read("CHANGELOG")), released)
 
     def test_the_commits_are_those_that_the_upgrade_tests_build(self):
         listed = set(re.findall(r"\| (\d+) \| `([0-9a-f]{8})` \|", guides.read("upgrading")))

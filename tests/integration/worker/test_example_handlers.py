@@ -128,8 +128,8 @@ class Example(hook.Case):
         return subprocess.run(["psql", "-X1", "-v", "ON_ERROR_STOP=1", "-d", self.db.url, *files], cwd=FOLDER, capture_output=True, text=True)
 
     def update(self, new_indexes=0):
-        """Follows "Update the example handlers" in older-upgrades.md twice, and grants nothing."""
-        commands = guides.blocks("older-upgrades", "Update the example handlers")[0].splitlines()
+        """Follows "Update the example handlers" in the changelog twice, and grants nothing."""
+        commands = guides.blocks("CHANGELOG", "Update the example handlers")[0].splitlines()
         indexes = self.db.count("pg_indexes") + new_indexes
         for _ in range(2):
             done = self.load()
