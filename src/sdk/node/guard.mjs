@@ -58,12 +58,6 @@ const SHARED_ROLLBACK = "a rollback inside the work may also undo the statements
  */
 
 /**
- * @typedef {object} Sender
- * @property {Block} [block] That of the handle, where the library gives each nested transaction its own.
- * @property {object} [client] The pool or borrowed client, where several of them lead to the one connection.
- */
-
-/**
  * How a statement follows the previous one: while that still runs, at once when it has ended, or after something else
  * was awaited. On one handle, only a statement that follows at once is known to come from the same branch.
  * @typedef {"overlapping" | "at once" | "later"} Timing
@@ -106,7 +100,7 @@ export class Guard {
   #sent = 0;
   /** @type {Block[]} Those whose callback is running. */
   #blocks = [];
-  /** @type {{ client: object | undefined, shared: boolean } | undefined} The open transaction of a helper. */
+  /** @type {{ shared: boolean } | undefined} The open transaction of a helper. */
   #helper;
   /** Whether a helper's statement has ended in the current run of microtasks. */
   #justEnded = false;
@@ -175,10 +169,9 @@ export class Guard {
    * @template T
    * @param {Statement<T>} statement
    * @param {string} sql
-   * @param {Sender} sender
    */
-  run(statement, sql, { client } = {}) {
-    const [replacement, first] = this.#admit(sql, client, "at once");
+  run(statement, sql) {
+    const [replacement, first] = this.#admit(sql, "at once");
     try {
       if (first) this.#transaction?.execute(first);
       return statement(replacement);
@@ -193,12 +186,12 @@ export class Guard {
    * @template T
    * @param {Statement<T | PromiseLike<T>>} statement
    * @param {string} sql Its text, if the library reveals it.
-   * @param {Sender} sender
+   * @param {{ block?: Block }} handle With its block, where the library gives each nested transaction its own handle.
    * @returns {Promise<T>}
    */
-  send(statement, sql = "", { block, client } = {}) {
+  send(statement, sql = "", { block } = {}) {
     return this.#enqueue(this.#frame(block), async (timing) => {
-      const [replacement, first] = this.#admit(sql, client, timing);
+      const [replacement, first] = this.#admit(sql, timing);
       let mayHaveEnded = SCRIPT_MAY_END_TRANSACTION.test(sql);
       try {
         if (first) await this.#transaction?.execute(first);
@@ -268,27 +261,25 @@ export class Guard {
    * Throws if the work may not run a statement. For a helper's BEGIN, COMMIT or ROLLBACK, returns its replacement,
    * and what must precede that.
    * @param {string} sql
-   * @param {object | undefined} client
    * @param {Timing} timing
    * @returns {[replacement?: string, first?: string]}
    */
-  #admit(sql, client, timing) {
+  #admit(sql, timing) {
     if (this.open && this.#sqliteHasEnded()) this.fail(TRANSACTION_ENDED);
     this.check();
     const helper = this.#helper;
     const [matched, begins, commits, rest] = TRANSACTION_STATEMENT.exec(sql) ?? [];
     const options = rest?.replace(COMMENT, " ") ?? "";
     if (!matched || OTHER_MEANING.test(options)) {
-      if (helper && (client ? client !== helper.client : timing !== "at once")) helper.shared = true;
+      if (helper && timing !== "at once") helper.shared = true;
       return [];
     }
     if (!NO_OPTIONS.test(options)) throw this.fail("inside the work, BEGIN, COMMIT and ROLLBACK must be statements of their own, without options");
-    if (helper && (begins || client !== helper.client)) throw this.fail("the work cannot run two transactions of its own at once");
+    if (helper && begins) throw this.fail("the work cannot run two transactions of its own at once");
 
-    this.#helper = begins ? { client, shared: false } : undefined;
+    this.#helper = begins ? { shared: false } : undefined;
     if (begins) return ["SAVEPOINT hookonce_helper"];
-    // A client is in autocommit, as far as its user knows, so its ROLLBACK is not meant to undo anything.
-    if (!helper) return commits || client ? ["SELECT 1"] : this.refuseToEnd();
+    if (!helper) return commits ? ["SELECT 1"] : this.refuseToEnd();
     if (!commits && helper.shared) throw this.fail(SHARED_ROLLBACK);
     return ["RELEASE SAVEPOINT hookonce_helper", commits ? undefined : "ROLLBACK TO SAVEPOINT hookonce_helper"];
   }
@@ -305,7 +296,7 @@ export class Guard {
     const frame = this.#frame(handle);
     /** @type {Block} */
     const block = { parent: frame.block, start: 0, own: 0, undone: false };
-    const enter = (/** @type {Timing} */ timing) => (this.#admit("", undefined, timing), (block.start = this.#sent));
+    const enter = (/** @type {Timing} */ timing) => (this.#admit("", timing), (block.start = this.#sent));
     try {
       await this.#enqueue(frame, enter, callback && (() => this.#takeTurn(block)));
       if (!callback) return expose(await this.#asLibrary(block, () => begin(undefined, block.start)), block);

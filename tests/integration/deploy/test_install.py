@@ -14,7 +14,7 @@ import hook
 # Since 1.1.0, applications copy these from the installation.
 COPIED = ("php/OncePDO.php", "php/webhook_marks.sql", "laravel/ApplyOnce.php", "laravel/2026_01_01_000000_create_webhook_marks_table.php",
           "wordpress/apply-once.php", "django/webhook_marks/decorators.py", "django/webhook_marks/migrations/0001_initial.py",
-          "rails/apply_once.rb", "rails/20260101000000_create_webhook_marks.rb", "node/apply-once.mjs", "node/webhook_marks.sql")
+          "rails/apply_once.rb", "rails/20260101000000_create_webhook_marks.rb", "node/webhook_marks.sql")
 
 
 def make(*args, limit=None):

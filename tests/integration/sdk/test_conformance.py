@@ -16,7 +16,6 @@ An adapter is a subclass of stack_apps.Application. Its install() creates webhoo
     library         the name in Hookonce-Library
     databases       classes of app_databases, with the one of the default run first
     errors_unseen   the database.driver names for which the library reports that flag
-    sees_body       False for a middleware that cannot get the raw body, and so does not compare its digest
     configures_level  True if the application puts APP_ISOLATION, when that is set, into its library's options for MySQL
     marks           the table of marks, if webhook_marks is only a view of it
     exempt          {name of a test: the reason why it cannot apply}
@@ -325,6 +324,12 @@ class ApplyTheEvent(Steps, Adapter):
         self.assertOutcome(self.post(), 5)
         self.assertEqual(orders(self.store), [])
 
+    def test_the_mark_of_an_earlier_library_counts(self):
+        """Every release has stored a mark as one row, whose id is the key."""
+        self.store.sql("INSERT INTO webhook_marks (id, created_at) VALUES ('%s', '2020-01-01 00:00:00');"
+                       "INSERT INTO orders (session_id) VALUES ('cs')" % KEY)
+        self.assertDuplicate(self.post())
+
     def test_the_guides_statement_deletes_old_marks(self):
         self.assertConfirmed(self.post())
         self.store.sql("INSERT INTO webhook_marks (id, created_at) VALUES ('%s', '2020-01-01 00:00:00')" % OTHER_KEY)
@@ -353,7 +358,6 @@ class BehindHookonce(Crashes, Adapter):
 
 
 class AcceptTheKeyInAMiddleware(AcceptTheKey):
-    @only_if(lambda stack, kind: stack.sees_body)
     def test_an_altered_body(self):
         self.assertRejected(self.post(body=checkout("other"), Hookonce_Signature=signature()), 403)
         self.assertStored(0, 0)
