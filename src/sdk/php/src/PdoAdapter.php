@@ -17,7 +17,7 @@ final class PdoAdapter implements Adapter
     {
         // Both classes hide their transaction from inTransaction().
         $isHidden = $this->pdo instanceof Transaction
-            || ($this->pdo instanceof OncePDO && method_exists($this->pdo, 'isApplying') && $this->pdo->isApplying());
+            || ($this->pdo instanceof OncePDO && $this->pdo->isApplying());
         if ($isHidden || $this->pdo->inTransaction()) {
             throw new \LogicException(self::ALREADY_OPEN);
         }

@@ -167,8 +167,8 @@ class Transaction(ABC):
             require_none(await require_awaitable(work(*arguments)))
         return {}
 
-    def run_callback(self, callback: Callable[[], object]) -> bool:
-        """Runs a callback after the commit, and returns whether it has succeeded. A retry would only hide its failure."""
+    def run_callback(self, callback: Callable[[], object]) -> None:
+        """Runs a callback after the commit. Its failure only adds a flag to the confirmation, because a retry would hide it."""
         try:
             callback()
         except Exception:
@@ -176,8 +176,6 @@ class Transaction(ABC):
                 raise
             log.exception("hookonce: the event is committed, but a callback has failed")
             self.forward.flag("failed-after-commit")
-            return False
-        return True
 
     async def apply(self) -> dict[str, str]:
         """Returns the headers of the response."""

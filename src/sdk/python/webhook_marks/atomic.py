@@ -78,7 +78,6 @@ class Atomic(Transaction):
         self.database = connections[self.alias]
         super().__init__(forward, self.database.vendor)
         self.awaits_function = "middleware" in forward.flags
-        self.has_failed_callback = False
         # A request that holds a connection must not wait for one that may need it, and get_autocommit() would take one.
         self._pool: Any = getattr(self.database, "pool", None) if self.is_postgresql and self.database.connection is None else None
         is_autocommit = self.database.settings_dict["AUTOCOMMIT"] if self._pool else self.database.get_autocommit()
@@ -111,7 +110,7 @@ class Atomic(Transaction):
         """After a callback has raised, Django would drop the others."""
         @functools.wraps(callback)
         def isolated() -> None:
-            self.has_failed_callback |= not self.run_callback(callback)
+            self.run_callback(callback)
         return isolated
 
     async def execute(self, sql: str) -> Rows:

@@ -15,12 +15,12 @@ from django.db import Error, IntegrityError, connections, transaction
 from django.http import HttpRequest, HttpResponse
 
 from hookonce.forward import Forward, Rejected
-from hookonce.guard import DUPLICATE_KEY, NotApplied, is_duplicate_key, undoes_or_ends_a_block
+from hookonce.guard import NotApplied, is_duplicate_key, undoes_or_ends_a_block
 from hookonce.transaction import CONVERT_MARKS, MARKS_WITHOUT_ROLLBACK, complete, insert_mark as _insert_mark, is_marked, only_call
 
 from .atomic import Atomic, configured_secret, open_forward, stored_marks
 
-__all__ = ["DUPLICATE_KEY", "Guard", "NotApplied", "apply_once", "confirm", "insert_mark", "require_innodb"]
+__all__ = ["Guard", "NotApplied", "apply_once", "confirm", "insert_mark", "require_innodb"]
 
 View = Callable[..., HttpResponse]
 
@@ -128,8 +128,6 @@ class _ViewTransaction(Atomic):
 
     def respond(self) -> HttpResponse:
         complete(self.run())
-        if self.has_failed_callback:
-            self.response = _own_response(500, "The event is committed, but an on_commit callback has failed\n")
         if self.is_nested and not self.was_trial:
             transaction.on_commit(self._add_headers, self.alias)  # with ATOMIC_REQUESTS, the commit follows later
         else:
@@ -142,7 +140,5 @@ class _ViewTransaction(Atomic):
             raise _ErrorStatus
 
     def _add_headers(self) -> None:
-        if self.has_failed_callback:
-            self.response.status_code = 500  # for this, hookonce 1.2 opens a review too
         for name, value in complete(self.confirm()).items():
             self.response[name] = value

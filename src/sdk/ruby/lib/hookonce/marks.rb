@@ -64,8 +64,6 @@ module Hookonce
                          "FROM #{@table} WHERE id = '#{unfinished(key)}'", 'Hookonce') == 1
     end
 
-    def committed?(key) = fault(key).nil?
-
     # Returns why the key must not be confirmed, or nil. The transaction keeps a proxy from asking a read replica.
     def fault(key)
       ids = @connection.transaction { existing(key, unfinished(key), finished(key)) }

@@ -13,22 +13,9 @@
 module ApplyOnce
   extend ActiveSupport::Concern
 
-  # The action's changes cannot be committed. Rails responds with 500, and hookonce retries.
-  NotApplied = Hookonce::NotApplied
-  Guard = Hookonce::Guard
-
   # Records that the webhook with this key has been applied. It must be in the database that the action writes to.
   class Mark < defined?(ApplicationRecord) ? ApplicationRecord : ActiveRecord::Base
     self.table_name = 'webhook_marks'
-
-    # Returns whether the key is new. If another request has just inserted it, waits for that transaction.
-    def insert_if_new = self.class.with_marks { |marks| marks.insert(id) }
-
-    def self.committed?(key) = with_marks { |marks| marks.committed?(key) }
-
-    def self.with_marks
-      connection_pool.with_connection { |connection| yield Hookonce::Marks.new(connection, table_name) }
-    end
   end
 
   # Adds the callback to controllers that you do not own, such as an engine's. Call it in config.to_prepare.
