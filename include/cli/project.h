@@ -14,7 +14,7 @@
 struct project {
     int number;
     char state[CONF_PATH_MAX];
-    char directory[PATH_MAX]; /* "": the state has no owner, as 1.2.0 recorded none */
+    char directory[PATH_MAX]; /* "": the state has no owner */
 };
 
 /* Describes the state directory with this number, which need not exist. Returns false if the
