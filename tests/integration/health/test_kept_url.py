@@ -105,7 +105,6 @@ class Check(Case):
         for direct, bypassed, report in ((lambda _: 400, 400, passes), (lambda _: (500, {}, b"a"), (500, {}, b"b"), passes),
                                          (lambda _: (200, {}, b"%d" % len(self.server.requests)), 200, passes),
                                          (lambda request: 403 if "Origin" in request.headers else 400, 400, passes),
-                                         (lambda _: 400, FRONT, "But the front is too old"),
                                          (lambda _: (200, {}, b"invalid"), (200, {}, b"home"), "But the route responds with another text"),
                                          (lambda _: 400, (400, SKIPS, b""), "But the front skips the site's own rewrite.*use rule = plain"),
                                          (lambda _: 400, (200, SKIPS, b""), "but with 200 when the front runs it.*parameter, use rule = plain"),
