@@ -49,12 +49,11 @@ class Prompts(hook.Case):
         self.assertIn("https://YOUR.SITE/webhooks/stripe", seen)
 
     def test_unclear_reply(self):
-        self.assertIn("enter yes or no", self.converse(("Provider", ""), (FORWARD, "webhooks"), code=2))
+        for reply in "webhooks", "/pay":
+            self.assertIn("enter yes or no", self.converse(("Provider", ""), (FORWARD, reply), code=2))
 
-    def test_scripts_keep_their_sequence(self):
-        """The prompts of version 1.0, answered one by one or all at once."""
-        self.assertIn("https://YOUR.SITE/pay", self.converse(("Provider", ""), ("URL path", "/pay"), ("Web server", "none")))
-        self.assertIn("https://YOUR.SITE/pay", self.converse(ahead="stripe\n/pay\nnone\n%s\n" % self.db.url, options=()))
+    def test_replies_typed_ahead(self):
+        self.assertIn("https://YOUR.SITE/webhooks/stripe", self.converse(ahead="stripe\nno\nnone\n%s\n" % self.db.url, options=()))
 
     def test_asks_about_a_forward_whatever_the_other_options(self):
         options = ("--provider", "stripe", "--path", "/pay", "--server", "none", "--database", None)
