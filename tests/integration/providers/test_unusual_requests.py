@@ -58,6 +58,15 @@ class Methods(Case):
         (kind, payload, deliveries), = self.db.sql("SELECT event_type, payload, deliveries FROM webhook_inbox")
         self.assertEqual((kind, json.loads(payload), deliveries), ("call.completed", dict(urllib.parse.parse_qsl(QUERY)), "2"))
 
+    def test_a_get_is_forwarded_as_a_form_whatever_its_content_type(self):
+        app = receiver.Route()
+        self.addCleanup(app.close)
+        self.use(TWILIO + "context = header:Content-Type\nforward = %s/app\n" % app.url)
+        variables = hook.variables(b"", method="GET", path="/e", headers=twilio(URL + "?" + QUERY), QUERY_STRING=QUERY)
+        self.assertAnswer(self.r.request({**variables, "CONTENT_TYPE": "application/json"}, b""), 200)
+        self.ok("dispatch", "--drain")
+        self.assertEqual([(r.headers["Content-Type"], r.body) for r in app.requests], [(FORM, QUERY.encode())])
+
     @hook.slow
     def test_twilios_sdk_signs_the_get_and_accepts_its_forward(self):
         app, oracle = receiver.Route(), sdks.Oracle(str(HERE / "oracle.js"))
