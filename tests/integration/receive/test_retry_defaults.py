@@ -26,6 +26,13 @@ class Defaults(retry_case.Case):
             shown = dict(re.findall(r"(?m)^(\w+) = (.*)", self.hookonce("config").stdout))
             self.assertEqual((shown["mode"], int(shown["tolerance"])), (mode, tolerance), keys)
 
+    def test_mode_of_presets(self):
+        """A provider gets an error for a failed handler only if its retries are confirmed."""
+        for mode, names in ("both", "chargebee checkoutcom coinbase mux workos"), ("auto", "mercadopago mollie openai"):
+            for name in names.split():
+                self.write_conf("[endpoint e]\npath = /e\nprovider = %s\nsecret = %s" % (name, presets.secret_of(name)))
+                self.assertIn("\nmode = %s\n" % mode, self.hookonce("config").stdout, name)
+
     def test_released_outage_behaviour(self):
         """Supabase uses up its retries at once, and Revolut retries a 503."""
         self.configure(supabase="")
