@@ -327,7 +327,7 @@ struct conf {
     const char *site;   /* its name in a directory of sites; NULL: not read from one */
     const char *notes;  /* warnings about the file, as # comment lines; NULL: none */
     /* The first of them for which hookonce config fails; NULL: none. Other programs accept the
-     * file, as earlier releases did, so that an upgrade does not stop deliveries. */
+     * file, because refusing it would stop deliveries. */
     const char *mistake;
     int mistake_line;
     const char *database;

@@ -1,6 +1,5 @@
-/* receipt_codes.h: values of webhook_inbox.last_error that are codes, not messages. Programs of the
- * previous release write and read them in the same database, so they never change. Queries in .sql
- * files spell them out. */
+/* receipt_codes.h: values of webhook_inbox.last_error that are codes, not messages. They are
+ * stored, so they never change. Queries in .sql files spell them out. */
 #ifndef HOOKONCE_RECEIPT_CODES_H
 #define HOOKONCE_RECEIPT_CODES_H
 

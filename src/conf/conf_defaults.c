@@ -54,7 +54,8 @@ static enum conf_mode default_mode(const struct conf_endpoint *e)
 
     if (e->forwards.count > 0) /* a failing handler would roll the forward back */
         return MODE_AUTO;
-    /* Sites that never stated a window may have no worker, which mode auto would need. */
+    /* Without a stated window, mode both is safer: the provider may retry, and mode auto would
+     * depend on a worker. */
     if (e->sends_once || (retry->window != RETRY_UNSTATED && !conf_outlasts_outage(e)))
         return MODE_AUTO;
     if (e->policy.scheme->each != NULL || retry->suspends)

@@ -1,6 +1,6 @@
 /* The one rule for the mode of a file that the configuration names: a secret must not be
  * world-readable. Public keys and certificates may be, unless anybody could also replace them. Any
- * other world-writable file gets only a warning, so that an upgrade does not stop deliveries. */
+ * other world-writable file gets only a warning, because an error would stop deliveries. */
 #include "common/audience.h"
 #include "common/pem.h"
 #include "common/user.h"
