@@ -31,7 +31,7 @@ extern const struct view timeline_view;
 enum timeline_form {
     TIMELINE_FULL,
     TIMELINE_BRIEF, /* a forward's success is one step, with its response and its confirmation */
-    TIMELINE_JSON   /* in the wording that scripts rely on */
+    TIMELINE_JSON   /* for scripts: each failed attempt is a step, and no response is quoted */
 };
 
 /* Loads the event's receipts with their history, one row for each endpoint. endpoint NULL: all

@@ -6,7 +6,7 @@
 
 /* Appends the types of the steps that a form shows, separated by spaces. */
 void timeline_steps_types(enum timeline_form form, struct buf *out);
-/* Appends the steps of TIMELINE_STEPS as scripts get them: [{"at": ..., "what": ...}]. */
+/* Appends the steps of TIMELINE_STEPS as a JSON array of objects with "at", "type" and "what". */
 void timeline_steps_json(const char *text, struct buf *out);
 
 #endif

@@ -37,27 +37,27 @@ enum how { SIGNED, WITH_TEXT, FORGED, UNSIGNED, GET, AT_ONCE };
 
 /* A test: its request, and the expected response. */
 struct test {
+    const char *type; /* identifies the test for scripts */
     const char *what;
     enum how how;
     int event; /* which of the run's events */
     int pad;   /* bytes added to the body */
     int shift; /* the signature's time, in seconds from now */
     int code;
-    const char *outcome;   /* NULL: not checked */
-    const char *json_name; /* identifies the test in JSON and never changes; NULL: what */
+    const char *outcome; /* NULL: not checked */
 };
 
 static const struct test tests[] = {
-    {"a new event", SIGNED, 1, 0, 0, 200, "ignored", NULL},
-    {"a duplicate", SIGNED, 1, 0, 0, 200, "duplicate", "the same again"},
-    {"8 concurrent deliveries", AT_ONCE, 2, 0, 0, 200, "duplicate", "a new one, 8 times at once"},
-    {"a large event, 300 kB", SIGNED, 3, 300000, 0, 200, "ignored", "a long one, 300 kB"},
-    {"Japanese, Russian and HTML", WITH_TEXT, 5, 0, 0, 200, "ignored", NULL},
-    {"no signature", UNSIGNED, 4, 0, 0, 400, NULL, NULL},
-    {"a forged signature", FORGED, 4, 0, 0, 400, NULL, NULL},
-    {"signed an hour ago", SIGNED, 4, 0, -3600, 400, NULL, NULL},
-    {"signed an hour ahead", SIGNED, 4, 0, 3600, 400, NULL, "signed in an hour's time"},
-    {"GET instead of POST", GET, 4, 0, 0, 405, NULL, NULL},
+    {"new", "a new event", SIGNED, 1, 0, 0, 200, "ignored"},
+    {"duplicate", "a duplicate", SIGNED, 1, 0, 0, 200, "duplicate"},
+    {"concurrent", "8 concurrent deliveries", AT_ONCE, 2, 0, 0, 200, "duplicate"},
+    {"large", "a large event, 300 kB", SIGNED, 3, 300000, 0, 200, "ignored"},
+    {"text", "Japanese, Russian and HTML", WITH_TEXT, 5, 0, 0, 200, "ignored"},
+    {"unsigned", "no signature", UNSIGNED, 4, 0, 0, 400, NULL},
+    {"forged", "a forged signature", FORGED, 4, 0, 0, 400, NULL},
+    {"expired", "signed an hour ago", SIGNED, 4, 0, -3600, 400, NULL},
+    {"future", "signed an hour ahead", SIGNED, 4, 0, 3600, 400, NULL},
+    {"get", "GET instead of POST", GET, 4, 0, 0, 405, NULL},
 };
 
 /* The URL, the signing policy, and the result of the last test. */
@@ -213,9 +213,9 @@ static void print_result_json(const struct test *test, bool passed, const char *
 {
     struct buf json;
     struct jsonbuild row = jsonbuild_new_object(&json);
-    const char *name = test->json_name != NULL ? test->json_name : test->what;
 
-    jsonbuild_text(row, "test", name);
+    jsonbuild_text(row, "type", test->type);
+    jsonbuild_text(row, "test", test->what);
     jsonbuild_bool(row, "passed", passed);
     jsonbuild_text(row, "got", got);
     jsonbuild_number(row, "ms", ms);
@@ -270,7 +270,7 @@ static enum status run_tests(struct trial *t, bool json)
 
 static void print_only_result(bool passed, const char *got, int64_t began, bool json)
 {
-    static const struct test check = {.what = "hookonce responds"};
+    static const struct test check = {.type = "responds", .what = "hookonce responds"};
 
     print_result(&check, passed, got, clock_ms() - began, json, false);
     if (json)

@@ -102,7 +102,7 @@ class Story(HandsCase):
         story = [step["what"] for step in json.loads(self.ok("show", "--json", "evt_1"))[0]["story"]]
         want = (r"received", r"attempt 1 failed: .*not today", r"attempt 2 failed: .*not today", r"given back by \w+: the trigger is gone",
                 r"processed", r"booked payment of 12.00 USD for in_evt_1", r"message InvoicePaymentBooked written",
-                r"delivered again, 2 times by now", r"InvoicePaymentBooked is not sent yet")
+                r"redelivered, 2 deliveries in total", r"InvoicePaymentBooked is not sent yet")
         self.assertEqual(len(story), len(want), story)
         for said, pattern in zip(story, want):
             self.assertRegex(said, pattern)

@@ -137,7 +137,9 @@ class Words(Case):
         timeline = " ".join(self.page("event?id=evt_1").texts).partition("Timeline")[2].partition("If its effect")[0]
         self.assertIn("delivered to the application, attempt 1", timeline)
         self.assertNotIn("shop", timeline)  # the endpoint's name is often the provider's
-        self.assertIn("forward to shop delivered, attempt 1", [step["what"] for step in json.loads(self.cli("show", "evt_1", "--json")[0])[0]["story"]])
+        story = json.loads(self.cli("show", "evt_1", "--json")[0])[0]["story"]
+        self.assertEqual([step["type"] for step in story], ["received", "queued", "delivered"])
+        self.assertEqual(story[-1]["what"], "delivered to the application, attempt 1")
         self.assertNotRegex(timeline, "(?i)published|processed")
 
     @hook.long

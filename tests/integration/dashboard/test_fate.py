@@ -45,7 +45,7 @@ class OnlyForwards(Case):
         self.assertNotIn("good", self.badges())
         story = [step["what"] for step in json.loads(self.cli("show", "evt_1", "--json")[0])[0]["story"]]
         self.assertEqual(story[:3], ["received", "processed", "booked payment of 12.00 USD for in_1"])
-        self.assertIn("no sink takes InvoicePaymentBooked", story)
+        self.assertIn("message InvoicePaymentBooked has no destination", story)
 
     def test_a_delivered_forward_has_no_faulty_step(self):
         self.response = 200

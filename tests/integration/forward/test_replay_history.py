@@ -25,7 +25,7 @@ class ReplayHistory(Forward):
         self.dispatch()
 
     def story(self):
-        return [(step["at"], step["what"]) for step in json.loads(self.cli("show", "--json", "evt_1"))[0]["story"]]
+        return [(step["at"], step["type"], step["what"]) for step in json.loads(self.cli("show", "--json", "evt_1"))[0]["story"]]
 
     def timeline(self):
         return re.search(r"(?s)timeline.*?\n(?=\S)", self.cli("show", "evt_1"))[0]
@@ -52,12 +52,12 @@ class ReplayHistory(Forward):
         self.deliver(event("evt_1"))
         self.dispatch()
         self.db.sql("INSERT INTO hookonce_applied SELECT id, published_at FROM outbox")
-        mark = [step for step in self.story() if "committed hookonce_once" in step[1]]
+        mark = [step for step in self.story() if step[1] == "marked"]
         self.assertEqual(len(mark), 1)
         for command, marks in (RESEND, 1), (("replay", "evt_1"), 0):
             self.cli(*command, "--yes")
             self.dispatch()
-            self.assertEqual(([step for step in self.story() if "committed" in step[1]], self.db.count("hookonce_applied")), (mark, marks))
+            self.assertEqual(([step for step in self.story() if step[1] == "marked"], self.db.count("hookonce_applied")), (mark, marks))
 
     def test_is_no_failure_and_outlasts_many(self):
         self.deliver_once()
@@ -81,8 +81,8 @@ class ReplayHistory(Forward):
         self.drain_queue()
         self.assertEqual(sorted(self.story()[:len(story)]), sorted(story))
         self.cli("outbox", "replay", "--sink", "crm", "--since", "1d", "--yes")
-        steps = [what for _, what in self.story()]
-        self.assertEqual((steps.count("processed"), sum(" has InvoicePaymentBooked" in what for what in steps)), (2, 2))
+        steps = [what for _, _, what in self.story()]
+        self.assertEqual((steps.count("processed"), sum(" received InvoicePaymentBooked" in what for what in steps)), (2, 2))
 
     def test_purge(self):
         self.deliver_once()

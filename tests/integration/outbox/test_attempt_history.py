@@ -73,7 +73,7 @@ class Shown(Case):
                             "(SELECT created_at FROM webhook_reviews), (SELECT created_at FROM outbox WHERE id = 2)]) AS at")
         dead, ignored = self.shown()["story"][-2:]
         self.assertRegex(dead["what"], "^forward to app is dead-lettered")
-        self.assertEqual((ignored["what"], [(dead["at"],), (ignored["at"],)]), ("no sink takes Paid", times))
+        self.assertEqual((ignored["what"], [(dead["at"],), (ignored["at"],)]), ("message Paid has no destination", times))
         self.assertRegex(self.cli("show", "evt_1"), r"\n {23}message Paid has no destination\n")
 
     @hook.slow

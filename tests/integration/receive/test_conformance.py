@@ -60,6 +60,7 @@ class Conformance(hook.Case):
         self.assertEqual(self.db.sql("SELECT DISTINCT outcome, event_type FROM webhook_inbox"), [("ignored", "hookonce.selftest")])
         rows = json.loads(selftest("--secret", "other", "--json", url, code=1)[0])
         self.assertEqual([r["passed"] for r in rows], [False] * 5 + [True] * 4)
+        self.assertEqual([r["type"] for r in rows], "new duplicate concurrent large text unsigned forged expired get".split())
         self.assertIn("signature_mismatch", rows[0]["got"])
         out, err = selftest("--secret", hook.SECRET, "http://127.0.0.1:%d/" % hook.free_port(), code=1)
         self.assertEqual(out, "")
