@@ -75,4 +75,4 @@ class OneDatabase(Forward):
         self.check(None, 30)
 
     def test_other_site_is_newer(self):
-        self.check(46, None)
+        self.check(50, None)

@@ -83,11 +83,21 @@ class OldestForReceiving(hook.Case):
         for word in "processed", "duplicate":
             self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, word)
 
+    def test_role_that_may_not_read_the_version(self):
+        """The catalogue tells the versions apart."""
+        role = self.role()[1]
+        latest = len(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))
+        for version, status, word in (49, 503, "schema_too_old"), (50, 200, "processed"), (latest, 200, "processed"):
+            db = releases.database(self, version)
+            db.sql("GRANT ALL ON ALL TABLES IN SCHEMA public TO {0}; GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO {0};"
+                   "GRANT ALL ON ALL FUNCTIONS IN SCHEMA public TO {0}; REVOKE ALL ON hookonce_versions FROM {0}".format(role))
+            self.assertAnswer(self.cgi(hook.paid("evt_1"), DATABASE_URL=db.url.replace("user=postgres", "user=" + role)), status, word)
+
 
 @hook.slow
-class Schema46(Outdated):
+class Schema50(Outdated):
     """Only receiving works."""
-    version = 46
+    version = 50
 
     def test_commands(self):
         before = self.db.sql(CONTENTS)
@@ -126,14 +136,14 @@ class Schema46(Outdated):
 
 
 @hook.slow
-class PreviousSchema(Schema46):
+class PreviousSchema(Schema50):
     """The last schema that is too old for all but a responder."""
     version = int(re.search(r"define DB_SCHEMA_OLDEST (\d+)", pathlib.Path(hook.ROOT, "include/postgres/db.h").read_text())[1]) - 1
 
 
-class Schema45(Outdated):
+class Schema49(Outdated):
     """The last schema that is too old for a responder. It would accept most statements."""
-    version = 45
+    version = 49
 
     @hook.slow
     def test_spool_migrate_replay(self):
@@ -163,22 +173,22 @@ class Schema45(Outdated):
 
 
 @hook.slow
-class Schema40(Schema45):
+class Schema40(Schema49):
     version = 40
 
 
 @hook.slow
-class Schema24(Schema45):
+class Schema24(Schema49):
     left, version = "v12", 24
 
 
 @hook.slow
-class Schema12(Schema45):
+class Schema12(Schema49):
     left, version = "v12", 12
 
 
 @hook.slow
-class Schema6(Schema45):
+class Schema6(Schema49):
     """Its versions are in schema_migrations."""
     left, version = "v6", 6
 
@@ -198,10 +208,10 @@ class Versions(hook.Case):
         between = pooler.Pooler(hook.SERVER + "/sock")
         self.addCleanup(between.close)
         responders = [self.responder(DATABASE_URL=between.url(self.db.name)) for _ in range(2)]
-        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 46")
+        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 50")
         bodies = [hook.paid("evt_%d" % n, "in_%d" % n) for n in range(6)]
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 503, "schema_too_old")
-        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (46, 'restored')")
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (50, 'restored')")
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 200, "processed")
