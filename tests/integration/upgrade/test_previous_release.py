@@ -158,6 +158,35 @@ class Receiving(releases.SideBySide):
         self.assertEqual(self.db.count("members", "id = 'new'"), 1)
         self.assertAnswer(hook.cgi(self.env, *request, program=self.programs.responder), 200, "duplicate")
 
+    def deliver_with_drain(self, programs, name):
+        body = hook.paid(name, name)
+        self.assertAnswer(hook.cgi(self.env, hook.signed(body, path="/later"), body, program=programs.responder), 200, "accepted")
+
+    def drain_after_responses(self):
+        """Returns the application to which the responders forward, and their log."""
+        app, conf, log = receiver.Route(confirm), pathlib.Path(self.conf), pathlib.Path(self.dir, "log")
+        self.addCleanup(app.close)
+        conf.write_text(conf.read_text().replace("drain = off", "drain = 20s\nlog = %s" % log)
+                        .replace("[endpoint later]", "[endpoint later]\nforward = " + app.url))
+        return app, log
+
+    def test_its_responder_drains_the_queue_after_migrate(self):
+        self.migrate()
+        app, _ = self.drain_after_responses()
+        for count, name in enumerate(("evt_first", "evt_second"), 1):
+            self.deliver_with_drain(self.programs, name)
+            hook.wait_for(lambda: self.db.count("hookonce_forwards", "state = 'processed'") == count, 60, "the forward")
+        self.assertEqual([event_id(request) for request in app.requests if request.body], ["evt_first", "evt_second"])
+
+    def test_the_new_responder_drains_the_queue_once_migrate_has_run(self):
+        app, log = self.drain_after_responses()
+        self.deliver_with_drain(NEW, "evt_first")
+        hook.wait_for(lambda: "hookonce migrate" in log.read_text(), 60, "the request for migrate")
+        self.migrate()
+        self.deliver_with_drain(NEW, "evt_second")
+        hook.wait_for(lambda: self.db.count("hookonce_forwards", "state = 'processed'") == 2, 60, "both forwards")
+        self.assertCountEqual([event_id(request) for request in app.requests if request.body], ["evt_first", "evt_second"])
+
     def start_services(self, programs):
         return [self.start(programs.operator, command, stderr=self.r.log_file) for command in ("worker", "dispatch")]
 
