@@ -226,6 +226,19 @@ class Remains(Case):
         self.assertIn("disabled trigger hookonce_message_withdrawn: run hookonce migrate", self.doctor())
         self.assertRepairs(structure)
 
+    def test_around_a_migration_that_only_drops(self):
+        """Migration 52 must run exactly if its columns are still there, whatever the record says."""
+        structure = dump(self.db, "-s")
+        for version, damage in ((50, "DROP TABLE hookonce_exemptions"), (50, "TRUNCATE hookonce_versions"), (51, "TRUNCATE hookonce_versions"),
+                                (50, "DROP TABLE hookonce_index"), (52, "DROP TABLE hookonce_index"),
+                                (52, "DELETE FROM hookonce_versions WHERE version > 50"), (52, "DELETE FROM hookonce_versions WHERE version = 52")):
+            with self.subTest(version=version, damage=damage):
+                self.new_database(migrate=False)
+                self.db.sql(releases.migrations(version))
+                self.pay("old")
+                self.db.sql(damage)
+                self.assertRepairs(structure)
+
     def test_the_newest_versions_are_not_recorded(self):
         structure = dump(self.db, "-s")
         for lost in (">= 34", ">= 32", ">= 31", ">= 29", ">= 28", ">= 27", ">= 24", "= 28"):
