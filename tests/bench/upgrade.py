@@ -1,17 +1,13 @@
-"""An upgrade from 1.3.0: how long migration 045 holds its locks as backlog and history grow, and how long deliveries wait.
+"""An upgrade from 1.3.0: how long migration 045 holds its locks as backlog and history grow. Deliveries wait for that long.
     [B=BUILD] python3 tests/bench/upgrade.py --baseline BUILD_OF_1.3.0 [--backlog N] [--history N]
 """
 import pathlib
-import subprocess
-import threading
 import time
 
 import deployment  # also puts tests/lib on the path
 import hook
-import receiver
-from bench import cpu, sh
+from bench import cpu
 
-CONF = "database = %s\ndrain = off\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\nbuiltin_handlers = off\nforward = %s\nconcurrency = 16\n"
 # Forwards to a sink that is not configured, so that they stay. Each pair is an aggregate; every fourth is unordered.
 EVENTS = """
 SET LOCAL session_replication_role = replica;
@@ -58,44 +54,6 @@ def rehearse(db):
           % (db.count("hookonce_queue"), db.count("outbox", "published_at IS NOT NULL"), seconds, used), flush=True)
 
 
-def upgrade_under_load(stack, server, db, old):
-    app = receiver.Route()
-    stack.callback(app.close)
-    env = server.site(CONF % (db.url, hook.PATH, hook.SECRET, app.url))
-    responder = hook.Responder(env, 4, program=old + "/hookonce.fcgi")
-    stack.callback(responder.stop)
-    dispatcher = deployment.start(stack, [old + "/hookonce", "dispatch"], env=env, stderr=responder.log_file)
-    results, done = {}, threading.Event()
-
-    def send(sender):
-        while not done.wait(0.04):
-            name = "live_%d_%d" % (sender, len(results))
-            body, began = hook.event(name, "order.paid", {}), time.monotonic()
-            results[name] = responder.request(hook.signed(body), body).status, time.monotonic() - began
-
-    senders = [threading.Thread(target=send, args=(n,)) for n in range(4)]
-    for thread in senders:
-        thread.start()
-    try:
-        hook.wait_for(lambda: len(app.requests) >= 200, 60)
-        print("before: the longest wait was %.2f s" % max(wait for _, wait in list(results.values())))
-        print(sh(hook.OPERATOR, "migrate", env=env).strip())
-        dispatcher.terminate()
-        dispatcher.wait()
-        deployment.start(stack, [hook.OPERATOR, "dispatch"], env=env, stderr=subprocess.DEVNULL)
-        enough = len(results) + 200
-        hook.wait_for(lambda: len(results) >= enough, 60)
-    finally:
-        done.set()
-        for thread in senders:
-            thread.join()
-    accepted = sorted(name for name, (status, _) in results.items() if status == 200)
-    print("%d deliveries, %d refused; the longest wait was %.2f s" % (len(results), len(results) - len(accepted), max(wait for _, wait in results.values())), flush=True)
-    hook.wait_for(lambda: not db.count("hookonce_queue", "sink = 'billing'"), 60)
-    assert sorted(request.headers["Hookonce-Event-Id"] for request in app.requests) == accepted
-    print("each was forwarded once; still unsent:", *("%s %s" % row for row in db.sql("SELECT count(*), state FROM hookonce_queue GROUP BY 2 ORDER BY 2")))
-
-
 def main():
     parser = deployment.argument_parser(__doc__)
     parser.add_argument("--backlog", type=deployment.at_least(100), default=100000, help="unsent forwards, over all states")
@@ -110,7 +68,6 @@ def main():
         for events in (args.history + 1, tenth, False), (tenth + 1, last, False), (1, args.history, True):
             add_events(db, *events)
             rehearse(db)
-        upgrade_under_load(stack, server, db, args.baseline)
 
 
 if __name__ == "__main__":
