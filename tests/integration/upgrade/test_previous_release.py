@@ -7,6 +7,7 @@ import pathlib
 import re
 import subprocess
 
+import guides
 import hook
 import receiver
 import releases
@@ -186,6 +187,30 @@ class Receiving(releases.SideBySide):
         self.deliver_with_drain(NEW, "evt_second")
         hook.wait_for(lambda: self.db.count("hookonce_forwards", "state = 'processed'") == 2, 60, "both forwards")
         self.assertCountEqual([event_id(request) for request in app.requests if request.body], ["evt_first", "evt_second"])
+
+    def test_going_back(self):
+        """By the guide's steps, with a forward in the queue. Afterwards the upgrade works again."""
+        app = receiver.Route(confirm)
+        self.addCleanup(app.close)
+        conf = pathlib.Path(self.conf)
+        conf.write_text(conf.read_text().replace("[endpoint billing]", "[endpoint billing]\nforward = " + app.url))
+        body = hook.paid("evt_back", "in_back")
+        request = hook.signed(body, path="/billing"), body
+        self.migrate()
+        self.assertAnswer(hook.cgi(self.env, *request), 200, "accepted")
+
+        self.db.sql(re.search(r"(?s)## Go back.*?```sql(.*?)```", guides.read("upgrading"))[1])
+        run = self.call("migrate", "--database", self.db.url)
+        self.assertEqual(run.returncode, 0, run)
+        conf.write_text(conf.read_text().replace(self.url, self.grant_as_release()))
+        self.assertAnswer(hook.cgi(self.env, *request, program=self.programs.responder), 200, "duplicate")
+        self.assertEqual(self.call("dispatch", "--drain").returncode, 0)
+        self.assertEqual([event_id(forward) for forward in app.requests], ["evt_back"])
+        self.assertEqual([row["event_id"] for row in self.json("find", "in_back")], ["evt_back"])
+        self.assertNotIn("schema_", self.call("status", "--check").stdout)
+
+        self.migrate()
+        self.assertIn("evt_back", self.run_new("find", "in_back"))
 
     def start_services(self, programs):
         return [self.start(programs.operator, command, stderr=self.r.log_file) for command in ("worker", "dispatch")]

@@ -43,8 +43,11 @@ class Earlier:
 
     def test_a_spool_file_keeps_its_key(self):
         """The release has forwarded the event, whose receipt is then lost in a restore."""
+        self.db = releases.database(self, 50)
+        self.endpoint()
         self.expect_old("accepted", self.first)
         subprocess.run([self.old.operator, "dispatch", "--drain"], env=self.env, check=True, capture_output=True, timeout=hook.PATIENCE)
+        self.cli("migrate")
         self.db.empty("webhook_inbox", "outbox")
         self.spool_old(self.first)
         self.drain_queue()

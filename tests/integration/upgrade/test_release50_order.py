@@ -13,6 +13,7 @@ class PresetOrder(OrderCase):
         self.old = releases.released("v50-1.11.0")
         if isinstance(self.old, str):
             self.skipTest(self.old)
+        self.db = releases.database(self, 50)
 
     def dispatch_old(self, *args):
         subprocess.run([self.old.operator, "dispatch", "--drain", *args], env=self.env, check=True, capture_output=True, timeout=hook.PATIENCE)
