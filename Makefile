@@ -94,7 +94,7 @@ MAKEFLAGS += --no-builtin-rules
 
 ##@ Build
 
-all: $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi ## build the programs
+all: $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi $(B)/999_code.sql ## build the programs
 
 # The front must work as a single file, so it gets a copy of the code with which hookonce.php starts a program.
 $(B)/hookonce-front.php: httpd-conf/packaging/front.in.php httpd-conf/hookonce.php | $(B)
@@ -109,7 +109,7 @@ $(B)/hookonce: $(B)/main/cli.o $(B)/hookonce.a
 $(B)/hookonce-page.cgi: $(B)/main/dashboard.o $(B)/hookonce.a
 	$(LINK) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS)
 
-$(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) $(STATEMENTS) migrations presets samples)
+$(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) $(STATEMENTS) migrations schema_code schema_objects presets samples)
 	$(call show,archive)rm -f $@ && ar rcsT $@ $^
 
 $(call OBJ,$(EMBEDDED)): $(B)/%.o: src/% src/common/embed.awk Makefile
@@ -156,11 +156,28 @@ $(B)/migrations.c: $(MIGRATIONS) Makefile | $(B)
 		echo "    {1$${n%%_*} - 1000, \"$$n\","; $(C_STRING) $$f; echo "    },"; done; \
 	echo '};'; echo 'const size_t migrations_count = ARRAY_LEN(migrations);'; } > $@
 
+# The functions and views of db/schema.sql: the script that follows the migrations, and the list that a repair compares with.
+SCHEMA_CODE = awk -f src/admin/schema_code.awk -v make=$(1)
+SCHEMA_SOURCES = db/schema.sql $(addprefix src/admin/schema_,code.awk code.sql.in objects.sql.in released.txt) Makefile
+
+$(B)/999_code.sql: $(SCHEMA_SOURCES) | $(B)
+	$(call show,generate)$(call SCHEMA_CODE,code) > $@
+
+$(B)/schema_objects.sql: $(SCHEMA_SOURCES) | $(B)
+	$(call show,generate)$(call SCHEMA_CODE,objects) > $@
+
+$(B)/schema_code.o: $(B)/999_code.sql
+$(B)/schema_objects.o: $(B)/schema_objects.sql
+$(B)/schema_code.o $(B)/schema_objects.o: $(B)/%.o:
+	$(QUIET){ echo 'const char $*_sql[] ='; $(C_STRING) $<; echo ';'; } > $(@:.o=.c)
+	$(COMPILE) $(ALL_CFLAGS) -c -o $@ $(@:.o=.c)
+
 SDK_SOURCES := $(shell find src/sdk ! -name '*.pyc' ! -name __pycache__)
 
 .PHONY: sdk version
-version: ## copy the version from include/common/version.h into the libraries
+version: ## copy the version from include/common/version.h into the libraries, and record the release's SQL functions and views
 	@src/sdk/version.sh --write
+	@src/admin/schema_release.sh
 
 sdk: $(B)/sdk/complete ## build the applications' packages, in build/sdk
 
@@ -256,7 +273,7 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	$(foreach f,$(call sdk_files,packages),644:$(f):$(SDKDIR)/$(notdir $(f))) \
 	$(foreach f,$(MAN),644:$(f):$(MANDIR)/man$(subst .,,$(suffix $(f)))/$(notdir $(f))) \
 	$(foreach f,$(wildcard db/*.sql db/examples/*.sql) db/README.md,644:$(f):$(DOCDIR)/$(f)) \
-	$(foreach f,$(MIGRATIONS),644:$(f):$(DOCDIR)/db/$(notdir $(f))) \
+	$(foreach f,$(MIGRATIONS) $(B)/999_code.sql,644:$(f):$(DOCDIR)/db/$(notdir $(f))) \
 	$(foreach f,$(wildcard db/examples/*.py),755:$(f):$(DOCDIR)/$(f)) \
 	$(foreach f,$(CONF_FILES),644:$(f):$(DOCDIR)/httpd-conf/$(notdir $(f))) \
 	755:httpd-conf/spawn-fcgi.sh:$(FCGIDIR)/spawn-fcgi.sh \

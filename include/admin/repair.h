@@ -1,6 +1,6 @@
 /* repair.h: finds and repairs what other tools have done to hookonce's database objects: a dump
- * without data, dropped or emptied tables, a replaced function. schema_objects.sql, which make
- * schema generates, lists what must exist. A repair never drops a row or another application's
+ * without data, dropped or emptied tables, a replaced function. schema_objects.sql, which the
+ * build generates, lists what must exist. A repair never drops a row or another application's
  * object.
  *
  * The caller holds a transaction with the schema gate off, in which the tables' schema is the

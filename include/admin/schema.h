@@ -17,11 +17,16 @@ struct migration {
 extern const struct migration migrations[];
 extern const size_t migrations_count;
 
-/* Repairs the schema and applies the missing migrations in one transaction, under an advisory lock,
- * so that several hosts may start at once. While a long reader such as a backup holds a table,
- * retries until the deadline without blocking requests. Leaves hookonce's objects with the inbox's
- * owner, as far as the role may. *applied counts the applied migrations. ST_REFUSED: see
- * repair->obstacle. */
+/* Generated from db/schema.sql by schema_code.awk: the script that gives the newest version its
+ * functions and views, and the WITH clause that lists the objects of every version. */
+extern const char schema_code_sql[];
+extern const char schema_objects_sql[];
+
+/* Repairs the schema, and applies the missing migrations and then schema_code_sql, in one
+ * transaction under an advisory lock, so that several hosts may start at once. While a long reader
+ * such as a backup holds a table, retries until the deadline without blocking requests. Leaves
+ * hookonce's objects with the inbox's owner, as far as the role may. *applied counts the applied
+ * migrations. ST_REFUSED: see repair->obstacle. */
 enum status schema_migrate(struct db *db, struct repair *repair, int *applied) MUST_CHECK;
 
 /* Finds what schema_migrate would repair, in a read-only way (repair_check). */

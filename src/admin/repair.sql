@@ -18,11 +18,12 @@ SET LOCAL check_function_bodies = off
 
 -- The next two statements continue the WITH clause of schema_objects.sql.
 -- $migrations  [[version, file, [statement, ...]], ...]; only repair_plan needs the statements
+-- $code        the script of the current functions and views; only repair_plan needs it
 -- $recorded    the recorded versions
 -- $filled      the tables that have rows; null if that is not known yet
 -- $recreate    whether lost tables may be created empty
 -- $origins     the number of rows in hookonce_origin; null if the role may not read it
--- set: repair $migrations $recorded $filled $recreate $origins
+-- set: repair $migrations $code $recorded $filled $recreate $origins
 
 -- name: repair_intact
 -- with: repair
@@ -48,7 +49,7 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer I
 
 -- name: repair_plan
 -- with: repair
--- Plans a repair, which restores a missing or changed object by running its migrations' statements again. Each step says
+-- Plans a repair, which restores a missing or changed object by running its statements again. Each step says
 -- what it yields, and reads only what earlier steps have yielded.
 
 -- 1. What is there?

@@ -9,10 +9,23 @@
 , statements AS MATERIALIZED (
   SELECT version || '.' || n AS id, version, n, sql
     FROM migrations, jsonb_array_elements_text(texts) WITH ORDINALITY AS items (sql, n)
+), definitions AS MATERIALIZED (
+  SELECT 'code.' || n / 2 AS id, sql
+    FROM unnest(string_to_array($code, '$definition$')) WITH ORDINALITY AS pieces (sql, n) WHERE n % 2 = 0
+), sources AS MATERIALIZED (
+  -- The programs lack the text of what an earlier release took from its db/schema.sql. Such a schema gets the current
+  -- functions and views after its pending migrations. Until then a view can wait, but a trigger needs its function.
+  SELECT e.n, e.statements,
+         CASE WHEN kind NOT IN ('function', 'view') THEN 'migrations'
+              WHEN is_current OR kind = 'function' AND since > self_contained THEN 'code'
+              WHEN kind = 'function' OR newest_applied <= self_contained THEN 'migrations' END AS source
+    FROM expected AS e, state
 ), scripts AS MATERIALIZED (
   SELECT e.n, string_agg(sql, E';\n' ORDER BY version, s.n) AS sql
-    FROM expected AS e, unnest(e.statements) AS id JOIN statements AS s USING (id)
-   WHERE version IN (TABLE applied) GROUP BY e.n
+    FROM sources AS e, unnest(e.statements) AS id JOIN statements AS s USING (id)
+   WHERE source = 'migrations' AND version IN (TABLE applied) GROUP BY e.n
+  UNION ALL
+  SELECT n, sql FROM sources AS e, unnest(e.statements) AS id JOIN definitions USING (id) WHERE source = 'code'
 ), create_versions AS (
   SELECT replace(sql, 'CREATE TABLE', 'CREATE TABLE IF NOT EXISTS') FROM expected JOIN scripts USING (n)
    WHERE kind = 'table' AND name = 'hookonce_versions'
@@ -40,7 +53,7 @@
 -- part: repair_second_round
 -- Yields second_round, which runs the statements of each missing or changed object again.
 , create_relations AS (
-  SELECT n, kind || ' ' || name, sql FROM missing JOIN scripts USING (n)
+  SELECT n, kind || ' ' || name, sql FROM missing LEFT JOIN scripts USING (n)
 ), expected_triggers AS (
   SELECT n, name, details[1] AS on_table FROM expected WHERE kind = 'trigger'
 ), create_triggers AS (
@@ -82,7 +95,7 @@
 -- Yields hand_over, a script for each object that the repair creates. The object gets the owner of the other tables, and
 -- none of a host's default grants.
 , created_relations AS (
-  SELECT name FROM missing
+  SELECT name FROM missing JOIN scripts USING (n)
   UNION
   SELECT 'hookonce_versions' FROM state WHERE unrecorded AND 'hookonce_versions' IN (TABLE droppable)
 ), created (object, revoke_public, acl_query) AS (
@@ -94,7 +107,7 @@
          CASE WHEN private THEN format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', signature) END,
          CASE WHEN private AND oid IS NULL
               THEN format('SELECT proacl, proowner FROM pg_proc WHERE oid = %L::regprocedure', signature) END
-    FROM changed_functions
+    FROM changed_functions JOIN scripts USING (n)
 ), hand_over (object, script) AS (
   SELECT object,
          concat_ws('; ', 'ALTER ' || object || ' OWNER TO ' || owner, revoke_public,

@@ -15,7 +15,8 @@ trap 'exit 130' INT TERM HUP
 unset $(env | sed -n '/^PGBIN=/d; s/^\(PG[A-Z0-9_]*\)=.*/\1/p') # meant for another server
 DATABASE_URL=$(tests/tools/cluster.sh start "$own/pg")
 export DATABASE_URL
-for f in db/migrations/0*.sql; do
+awk -f src/admin/schema_code.awk -v make=code >"$own/999_code.sql"
+for f in db/migrations/0*.sql "$own/999_code.sql"; do
     psql -X -q -1 -v ON_ERROR_STOP=1 -d "$DATABASE_URL" -f "$f"
 done
 [ $# -gt 0 ] || set -- $(cd tests/fuzz && ls *.c | sed 's/\.c$//' | grep -v input)

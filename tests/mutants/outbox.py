@@ -78,7 +78,7 @@ MUTANTS = {
          ["forward/test_kept_response.py::KeptResponse::test_show"]),
         ("show prints a provider's token", [("src/admin/timeline.c", '":shown_request"', '"request"')],
          ["forward/test_kept_token.py::KeptToken::test_only_the_forward_has_the_token"]),
-        ("a handler gets a provider's token", [("db/migrations/048_turns.sql", "IF receipt ? 'original' THEN", "IF false THEN")],
+        ("a handler gets a provider's token", [("db/schema.sql", "IF receipt ? 'original' THEN", "IF false THEN")],
          ["forward/test_kept_token.py::KeptToken::test_only_the_forward_has_the_token"]),
     ),
     6: (

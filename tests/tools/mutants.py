@@ -115,14 +115,13 @@ def keeps_parameters(name, text):
         return subprocess.run(awk + files, cwd=folder).returncode == 0 and declarations() == before
 
 
-def replaced_by(name, old):
-    """The later migration that replaces or drops the function in which an edit lies, which then has no effect."""
-    texts = {path: (pathlib.Path(ROOT) / path).read_text() for path in sorted(glob.glob("db/migrations/0*.sql", root_dir=ROOT))}
-    head = texts[name].partition(old)[0] if name in texts else ""
-    if head.count("$$") % 2 == 0:
-        return None
-    function = re.findall(r"^(?:CREATE (?:OR REPLACE )?FUNCTION (\w+)|DO )", head, re.M)[-1]
-    return next((path for path in texts if function and path > name and re.search(r"(REPLACE FUNCTION |DROP FUNCTION [^;]*\b)%s\(" % function, texts[path])), None)
+def is_in_code(name, old):
+    """Whether an edit lies in a migration's copy of a function or view. db/schema.sql replaces that, so the edit has no effect."""
+    if not name.startswith("db/migrations/"):
+        return False
+    head = (pathlib.Path(ROOT) / name).read_text().partition(old)[0]
+    unfinished = re.sub(r"--[^\n]*|\$\$.*?(\$\$|\Z)|'[^']*'", "", head, flags=re.S).rpartition(";")[2]
+    return bool(re.match(r"\s*CREATE (OR REPLACE )?(FUNCTION|VIEW) ", unfinished))
 
 
 def check(marks):
@@ -134,8 +133,8 @@ def check(marks):
         sys.exit("tests/tools/mutants.py: these guards do not run for every change: " + ", ".join(sorted(omitted)))
     flags = subprocess.check_output(["pkg-config", "--cflags", "libpq", "json-c"], text=True).split()
     for _, what, edits, _ in select(()):
-        for later in filter(None, (replaced_by(name, old) for name, old, _ in edits)):
-            sys.exit("tests/tools/mutants.py: this mutant edits a function that %s replaces: %s" % (later, what))
+        if any(is_in_code(name, old) for name, old, _ in edits):
+            sys.exit("tests/tools/mutants.py: this mutant must edit the function or view in db/schema.sql: " + what)
         if not all(compiles(name, text, flags) for name, text in edit(edits, ROOT)[1].items() if name.endswith(".c")):
             sys.exit("tests/tools/mutants.py: this mutant does not compile: " + what)
         if not all(keeps_parameters(name, text) for name, text in edit(edits, ROOT)[1].items() if re.fullmatch(r"src/(?!sdk/|doc/).*\.sql", name)):

@@ -2,6 +2,7 @@
 import os
 import re
 import runpy
+import subprocess
 import types
 
 import hook
@@ -59,6 +60,20 @@ class SchemaSql(hook.Case):
     def test_first_line_has_the_version(self) -> None:
         with open(os.path.join(hook.ROOT, "db/schema.sql")) as f:
             self.assertEqual(f.readline().split()[-1], self.db.one("SELECT max(version) FROM hookonce_versions"))
+
+    def test_released_code_changes_only_with_the_version(self):
+        checked = subprocess.run([os.path.join(hook.ROOT, "src/admin/schema_release.sh"), "--check"], capture_output=True, text=True)
+        self.assertEqual((checked.returncode, checked.stderr), (0, ""))
+
+    def test_new_migrations_have_no_functions_or_views(self):
+        for version, text in objects.migrations().items():
+            objects.check_code(version, text)
+        objects.check_code(51, "-- CREATE VIEW v\nDROP VIEW IF EXISTS v; CREATE TRIGGER g AFTER INSERT ON t EXECUTE FUNCTION f();")
+        for text in ("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$;", "DROP FUNCTION f;",
+                     "create or\nreplace view v AS TABLE t;", "DO $$ BEGIN EXECUTE 'CREATE VIEW v AS TABLE t'; END $$;",
+                     "SELECT '--'; ALTER FUNCTION f() SET jit = off;"):
+            with self.subTest(text), self.assertRaises(objects.MigrationError):
+                objects.check_code(51, text)
 
     def test_every_object_and_column_has_a_comment(self):
         self.assertEqual(uncommented(self.text), [])

@@ -47,6 +47,7 @@ class Install(unittest.TestCase):
             self.assertEqual(guides.shipping_errors(root + "/opt/hooks/share/doc/hookonce"), [])
             installed = tree(root)
             self.assertIn("opt/hooks/share/doc/hookonce/db/001_inbox.sql", installed)
+            self.assertIn("opt/hooks/share/doc/hookonce/db/999_code.sql", installed)
             self.assertEqual(installed["srv/fcgi/hookonce.fcgi"][0], 0o755)
             self.assertEqual([path for path in COPIED if "opt/hooks/share/doc/hookonce/guides/examples/" + path not in installed], [])
             self.assertIn("opt/hooks/share/hookonce/hookonce-front.php", installed)
