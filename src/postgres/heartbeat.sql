@@ -1,15 +1,8 @@
 -- The heartbeats of workers and dispatchers (heartbeat.h).
 
 -- name: heartbeat_prepare
--- Returns a row if the role may write heartbeats. $login_pid: the backend's pid, as reported at login.
--- webhook_worker_status also counts sessions by the two names below, for every site in the database,
--- and even after a pooler's client has left. So behind a pooler, where the pids differ, and in a
--- database with several inboxes, this statement renames the session.
-SELECT CASE WHEN name IN ('hookonce worker', 'hookonce dispatch')
-             AND (pg_backend_pid() <> $login_pid OR (SELECT count(*) FROM pg_class WHERE relname = 'webhook_inbox') > 1)
-            THEN set_config('application_name', name || ' (heartbeat)', false) END
-  FROM current_setting('application_name') AS name
- WHERE has_table_privilege('webhook_workers', 'INSERT')
+-- Returns a row if the role may write heartbeats.
+SELECT WHERE has_table_privilege('webhook_workers', 'INSERT')
 
 -- name: heartbeat_write
 -- Writes a heartbeat, with which the process counts as running for $alive_ms.

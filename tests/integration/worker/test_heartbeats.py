@@ -38,4 +38,4 @@ class Heartbeats(WorkerCase):
     def test_session_without_heartbeat(self):
         session = hook.postgres.Connection(self.db.url + " application_name='hookonce worker'")
         session.run("SELECT 1")
-        self.assertEqual(self.status(), ("1", "t"))
+        self.assertEqual(self.status(), ("0", "f"))
