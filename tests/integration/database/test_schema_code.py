@@ -149,6 +149,7 @@ class NextRelease(Case):
 
     def test_upgrade_recognizes_this_release(self):
         role = self.role()[1]
+        self.addCleanup(self.site.sql, "DROP OWNED BY " + role)
         self.site.sql("ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO {0}; ALTER DEFAULT PRIVILEGES GRANT ALL ON FUNCTIONS TO {0}".format(role))
         self.assertRegex(self.migrate(self.site, self.program), "^applied 1 of")
         self.assertUpgraded()
