@@ -15,7 +15,7 @@ fail() {
 
 # Prints a text file as UTF-8. Windows PowerShell writes UTF-16.
 print_text() {
-    if cmp -s -n 2 -- "$1" <(printf '\xff\xfe'); then
+    if cmp -s -n 2 -- "$1" <(printf '\xff\xfe') || cmp -s -n 2 -- "$1" <(printf '\xfe\xff'); then
         iconv -f UTF-16 -t UTF-8 <"$1"
     else
         cat <"$1"
@@ -31,7 +31,7 @@ read_variable_files() {
         name=${variable%_FILE}
         [ -z "${!name:-}" ] || fail "$name and $variable are both set: remove one"
         [[ -f ${!variable} && -r ${!variable} ]] || fail "$variable must name a file that uid $EUID can read"
-        value=$(print_text "${!variable}")
+        value=$(print_text "${!variable}") || fail "the file in $variable is not valid text: save it as UTF-8"
         value=${value#$'\xef\xbb\xbf'}
         value=${value%$'\r'}
         [ -n "$value" ] || fail "the file in $variable is empty"
