@@ -27,7 +27,8 @@ static void clear(struct buf *text, size_t cap)
 
 const char *conf_read_text(FILE *file, enum conf_holds holds, size_t max, struct buf *text)
 {
-    const char *problem = NULL;
+    static const char too_long[] = "the file is too long";
+    const char *problem;
     char *to;
 
     setvbuf(file, NULL, _IONBF, 0);                 /* keeps a secret out of stdio's buffer */
@@ -36,15 +37,16 @@ const char *conf_read_text(FILE *file, enum conf_holds holds, size_t max, struct
         buf_grew(text, fread(to, 1, READ_STEP, file));
     if (ferror(file))
         problem = strerror(errno);
-    else if (text->starved ||
-             (!buf_failed(text) &&
-              (holds == HOLDS_SECRET ? charset_plain(text) : pem_from_file(text)) != ST_OK))
-        problem = "out of memory";
-    else if (buf_failed(text) || text->len > max)
-        problem = "the file is too long";
-    else if (text->len > 0 && memchr(text->data, '\0', text->len) != NULL)
-        problem = holds == HOLDS_PUBLIC ? "the file is neither plain text nor DER"
-                                        : "the file is not plain text";
+    else if (buf_failed(text))
+        problem = text->starved ? "out of memory" : too_long;
+    else
+        problem = holds == HOLDS_SECRET ? charset_plain(text) : pem_from_file(text);
+    if (problem == NULL && text->len > max)
+        problem = too_long;
+    else if (problem == NULL && text->len > 0 && strlen(text->data) < text->len)
+        problem = holds == HOLDS_PUBLIC
+                      ? "the file is neither plain text nor DER: save a text as UTF-8"
+                      : CHARSET_HAS_NUL;
     if (problem != NULL || text->data == NULL)
         clear(text, max);
     return problem == NULL && text->data == NULL ? "out of memory" : problem;

@@ -60,8 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     buf_init(&text, size);
     buf_add(&text, data, size);
-    MUST(pem_from_file(&text) == ST_OK);
-    if (text.data != NULL) {
+    if (pem_from_file(&text) == NULL && text.data != NULL) {
         MUST(pem_span(text.data) <= text.len);
         read_as(text.data, KEYFILE_KEYS);
         read_as(text.data, KEYFILE_SIGNERS);

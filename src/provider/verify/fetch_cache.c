@@ -237,6 +237,7 @@ bool fetch_quota_take(uint64_t owner, int limit, int period_seconds)
 bool fetch_text(struct web_call call, struct web_response *response)
 {
     struct web *web = web_new();
+    const char *problem;
     enum status status;
 
     *response = (struct web_response){.error = "out of memory"};
@@ -245,14 +246,16 @@ bool fetch_text(struct web_call call, struct web_response *response)
     web_free(web);
     if (status != ST_OK)
         return false;
-    if (pem_from_file(&response->body) != ST_OK)
+    problem = pem_from_file(&response->body);
+    if (response->body.starved)
         snprintf(response->error, sizeof(response->error), "out of memory");
     else if (response->code != 200)
         snprintf(response->error, sizeof(response->error), "HTTP %d", response->code);
     else if (!response->whole || response->body.len > FETCH_MAX)
         snprintf(response->error, sizeof(response->error), "the response is %s",
                  response->body.len < FETCH_MAX ? "incomplete" : "longer than 64K");
-    else if (response->body.len == 0 || strlen(response->body.data) != response->body.len)
+    else if (problem != NULL || response->body.len == 0 ||
+             strlen(response->body.data) != response->body.len)
         snprintf(response->error, sizeof(response->error), "the response is not text");
     else
         return true;

@@ -106,7 +106,8 @@ class Providers(hook.Case):
         path, secret, body = self.conf + ".secret", "It's a secret", body_of("file")
         self.write_conf("[endpoint g]\npath = /g\nprovider = github\nsecret = file:%s\n"
                         % path)
-        for n, saved in enumerate((secret.encode(), (secret + "\r\n").encode("utf-8-sig"), secret.encode("utf-16"))):
+        for n, saved in enumerate((secret.encode(), (secret + "\r\n").encode("utf-8-sig"), secret.encode("utf-16"),
+                                   ("\ufeff" + secret + "\r\n").encode("utf-16-be"))):
             with open(path, "wb") as f:
                 f.write(saved)
             os.chmod(path, 0o600)
