@@ -1,6 +1,6 @@
 -- 052: drops the health check's exemptions, two unused columns, and a search index that has rows without terms.
 -- It reads no receipt or message, and at most 8 MB of the search index. Of version 50, the responders keep working.
--- By hand: psql -1 -v ON_ERROR_STOP=1 -f 052_leftovers.sql
+-- By hand: psql -1 -v ON_ERROR_STOP=1 -f 052_leftovers.sql -f 999_code.sql
 
 -- A row without terms would hide events from a search. The index must have no gaps, so it is emptied as a whole, and the
 -- next search or purge builds it again. Migration 40 has deleted such rows, but an older program may have written more
