@@ -184,3 +184,12 @@ class Traffic(Signals):
         responder.stop()
         self.assertEqual(self.db.sql("SELECT endpoint, last_error FROM webhook_answers ORDER BY 1"), [("", "/probe"), ("billing", "/typo")])
         self.assertEqual(self.db.count("webhook_inbox"), 0)
+
+    def test_misrouted_without_an_event(self):
+        """A signature names the endpoint even if the body is unreadable. A large body is not verified, because anybody can send one."""
+        responder = self.responder()
+        for path, body in ("/unreadable", b"{"), ("/large", hook.paid("evt_1", note="x" * (1 << 20))):
+            self.assertAnswer(responder.request(hook.signed(body, path=path), body), 404)
+        self.assertEqual(responder.stop(), [0])
+        self.assertEqual(self.db.sql("SELECT endpoint, last_error FROM webhook_answers ORDER BY 1"), [("", "/large"), ("billing", "/unreadable")])
+        self.assertEqual(self.db.counts("webhook_inbox", "webhook_failures"), [0, 0])

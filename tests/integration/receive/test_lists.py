@@ -163,6 +163,14 @@ class Lists(scheme_case.ListCase):
         self.assertEqual((self.db.count("webhook_inbox"), self.applied()), (7, [1, 2]))
         self.assertEqual(self.db.sql("SELECT reason FROM webhook_reviews ORDER BY 1"), [("parked",), ("unidentified",)])
 
+    def test_an_element_without_an_id_needs_no_review_to_be_stored(self):
+        r = self.begin()
+        self.db.sql("ALTER TABLE webhook_reviews ADD CONSTRAINT picky CHECK (false)")
+        answer = self.post(r, [{"kind": "x"}, *events([1])])
+        self.assertAnswer(answer, 200)
+        self.assertEqual((self.db.count("webhook_inbox"), self.applied()), (2, [1]))
+        self.assertRegex(answer.log + r.log, "cannot open the review .*picky")
+
     def test_overlapping_lists(self):
         """Concurrent lists in any order, through PgBouncer."""
         bouncer = pooler.Pooler(hook.CONNINFO.split("host=")[1].split()[0], pool=3)

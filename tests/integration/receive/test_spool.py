@@ -7,15 +7,12 @@ import socket
 import subprocess
 import tempfile
 import time
-import unittest
 import urllib.parse
 
 import hook
 import proxy
 import servers
 from spool_case import Case, NOWHERE, mac, needs_root, push
-
-needs_strace = unittest.skipIf(hook.SANITIZED or os.geteuid() != 0, "only root can trace a responder, and only without sanitizers")
 
 
 def payment(event_id):
@@ -39,7 +36,7 @@ class Write(Case):
         self.drain(stripe="", github="")
         self.assertEqual(self.db.count("webhook_inbox", "event_id = 'e1' AND processed_at IS NULL"), 1)  # sync replays as auto
 
-    @needs_strace
+    @hook.needs_strace
     @hook.slow
     def test_flushed_before_the_response(self):
         self.fill("first")
@@ -52,7 +49,7 @@ class Write(Case):
             self.send(push("failed"), 503, program="strace", argv=("-o", trace, "-e", "inject=fsync:error=EIO:when=%d" % n, hook.FCGI))
         self.assertEqual(self.files("tmp"), [])
 
-    @needs_strace
+    @hook.needs_strace
     def test_killed_at_each_step(self):
         """Without a response the file is whole or absent."""
         self.fill("first")
@@ -245,7 +242,7 @@ class Replay(Case):
             self.drain(database, code=4)
             self.assertEqual(len(self.files()), 2)
 
-    @needs_strace
+    @hook.needs_strace
     def test_killed_between_commit_and_unlink(self):
         self.fill("g1", "g2")
         self.configure()

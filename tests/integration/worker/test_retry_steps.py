@@ -86,6 +86,21 @@ class Mollie(Retries):
         self.retry()
         self.assertApplied("paid")
 
+    @hook.long
+    def test_worker_without_the_key(self):
+        self.post("parked")
+        self.correct_key()
+        self.cli("retry", "--yes")
+        self.hookonce("worker", "--drain", "--database", self.db.url, HOOKONCE_CONF="")
+        self.assertParked("only a worker with a configuration file")
+        self.cli("retry", "--yes")
+        self.write_conf(self.api.section.replace(mollie.KEY, "env:ABSENT_KEY"))
+        self.drain_queue(code=None)
+        self.write_conf(self.api.section)
+        self.assertParked("cannot fetch its object: .*ABSENT_KEY")
+        self.retry()
+        self.assertApplied("paid")
+
     @hook.slow
     def test_id_is_posted_before_the_retry(self):
         self.post("parked")

@@ -1,0 +1,169 @@
+"""The spool's disk fails, or its files do not fit the configuration: nothing is acknowledged that is not kept, and nothing kept is lost."""
+import fcntl
+import os
+import pathlib
+import re
+import time
+
+import hook
+from spool_case import Case, NOWHERE, push
+
+
+class Faults(Case):
+    def strace(self, fault, *paths):
+        """The start of a command in which a system call fails. With paths, only the calls on those files or directories of the spool do."""
+        return ("strace", "-o", os.devnull, "-e", "inject=" + fault, *(word for path in paths for word in ("-P", os.path.join(self.spool, path))))
+
+    def send_with(self, wrap, request, *expected):
+        return self.send(request, *expected, program=wrap[0], argv=(*wrap[1:], hook.FCGI))
+
+
+class Write(Faults):
+    @hook.needs_strace
+    def test_a_failed_write_is_not_acknowledged(self):
+        self.fill("first")
+        kept = self.files()
+        for fault, paths, why in (("fstatfs:error=EIO", [""], "cannot examine the directory: Input/output error"),
+                                  ("openat:error=EDQUOT", ["tmp"], "cannot create a file: Disk quota exceeded"),
+                                  ("/^renameat:error=ENOSPC", ["tmp"], "cannot rename a file: No space left on device")):
+            with self.subTest(fault):
+                self.assertIn(why, self.send_with(self.strace(fault, *paths), push("failed"), 503).log)
+                self.assertEqual((self.files(), self.files("tmp")), (kept, []))
+
+    def test_half_a_file_is_not_acknowledged(self):
+        limited = ("sh", "-c", 'trap "" XFSZ; ulimit -f 1; exec "$0"')
+        answer = self.send_with(limited, push("large", b'{"a": "%s"}' % (b"x" * 5000)), 503)
+        self.assertIn("cannot write a file: File too large", answer.log)
+        self.assertEqual((self.files(), self.files("tmp")), ([], []))
+
+    @hook.needs_strace
+    def test_the_database_is_tried_after_all(self):
+        """A request that would have waited behind the spooled one is stored directly if it cannot be spooled."""
+        self.fill("first")
+        self.configure()
+        self.send_with(self.strace("openat:error=ENOSPC", "tmp"), push("second"), 200, "processed")
+        self.drain_queue()
+        self.assertEqual(sorted(self.effects()), ["first", "second"])
+
+    @hook.needs_strace
+    def test_a_spool_that_cannot_be_counted_takes_nothing(self):
+        self.fill("first")
+        os.remove(self.spool + "/usage")
+        self.assertIn("cannot list the directory", self.send_with(self.strace("getdents64:error=EIO", "new"), push("failed"), 503).log)
+        os.remove(self.spool + "/usage")
+        os.mkdir(self.spool + "/usage")
+        self.assertIn("cannot write to the directory", self.send(push("failed"), 503).log)
+        self.assertEqual(len(self.files()), 1)
+
+    @hook.needs_strace
+    def test_the_quota_holds_without_its_cache(self):
+        self.configure(NOWHERE, "spool_max_files = 2")
+        self.fill("g1")
+        self.send_with(self.strace("pwrite64:error=ENOSPC", "usage"), push("g2"))
+        self.assertIn("spool_max_files", self.send(push("g3"), 503).log)
+
+    def test_a_stopped_process_does_not_keep_others_from_spooling(self):
+        self.fill("g1")
+        with open(self.spool + "/usage") as usage:
+            fcntl.flock(usage, fcntl.LOCK_EX)
+            self.fill("g2")
+        self.drain()
+        self.assertEqual(self.effects(), ["g1", "g2"])
+
+    @hook.needs_strace
+    def test_a_file_system_without_locks(self):
+        no_locks = self.strace("flock:error=ENOLCK")
+        self.send_with(no_locks, push("g1"))
+        self.configure()
+        self.drain_queue(wrap=no_locks)
+        self.assertEqual((self.effects(), self.files()), (["g1"], []))
+
+    def test_a_record_over_the_quota_is_not_acknowledged(self):
+        """The body alone would fit."""
+        self.configure(NOWHERE, "spool_max_size = 1K")
+        self.assertIn("spool " + self.spool, self.send(push("large", b'{"a": "%s"}' % (b"x" * 1000)), 503).log)
+        self.assertEqual((self.files(), self.files("tmp")), ([], []))
+
+    def test_a_document_root_that_only_begins_alike(self):
+        """The finding about an exposed spool ends once the web server's root has moved."""
+        os.mkdir(self.dir + "/spo")
+        self.send(push("g1", DOCUMENT_ROOT=self.dir), 503)
+        self.send(push("g1", DOCUMENT_ROOT=self.dir + "/spo"))
+        self.drain()
+        self.assertNotIn("document root", self.hookonce("status", "--check", code=None).stdout)
+
+
+class Replay(Faults):
+    @hook.needs_strace
+    def test_an_unreadable_file_is_tried_again(self):
+        self.fill("unreadable", "good")
+        name = os.path.basename(self.files()[0])
+        self.configure()
+        self.drain_queue(wrap=self.strace("read:error=EIO", "new/" + name))
+        self.assertEqual((self.effects(), self.files("retry"), self.files("bad")), (["good"], [self.spool + "/retry/" + name], []))
+        self.drain_queue()
+        self.assertEqual((self.effects(), self.files("retry")), (["good", "unreadable"], []))
+
+    @hook.needs_strace
+    def test_a_file_that_cannot_be_removed_is_applied_once(self):
+        self.fill("g1")
+        self.configure()
+        self.assertIn("cannot remove a file", self.drain_queue(wrap=self.strace("unlinkat:error=EROFS", "new")).stderr)
+        self.assertEqual((self.effects(), len(self.files())), (["g1"], 1))
+        self.drain_queue()
+        self.assertEqual((self.effects(), self.files()), (["g1"], []))
+
+    @hook.needs_strace
+    def test_a_directory_that_cannot_be_listed_is_reported(self):
+        self.fill("g1")
+        self.configure()
+        self.assertIn("cannot replay: cannot list the directory", self.drain_queue(wrap=self.strace("getdents64:error=EIO", "new")).stderr)
+        self.drain_queue()
+        self.assertEqual(self.effects(), ["g1"])
+
+    @hook.needs_strace
+    def test_a_replay_frees_the_quota_if_the_cache_cannot_be_emptied(self):
+        self.fill("g1")
+        self.configure()
+        self.drain_queue(wrap=self.strace("ftruncate:error=EIO", "usage"))
+        self.configure(NOWHERE, "spool_max_files = 1")
+        self.fill("g2")
+
+    def test_new_files_come_first_and_then_the_longest_waiting(self):
+        self.fill("failed_lately", "failed_long_ago", "new")
+        for path, seconds in zip(self.files(), (100, 200)):
+            os.rename(path, os.path.join(self.spool, "retry", os.path.basename(path)))
+            self.age("retry/" + os.path.basename(path), seconds)
+        self.assertEqual(re.findall(r'event="(\w+)".* spooled=', self.drain().stderr), ["new", "failed_long_ago", "failed_lately"])
+
+    def test_an_event_is_stored_without_its_history(self):
+        self.fill("g1")
+        self.db.sql("ALTER TABLE hookonce_history ADD CONSTRAINT picky CHECK (false)")
+        self.assertRegex(self.drain().stderr, "history=.*picky")
+        self.assertEqual((self.effects(), self.files()), (["g1"], []))
+
+    def test_files_wait_for_a_corrected_configuration(self):
+        """A mistake in an endpoint's section must not be taken for its removal."""
+        for event_id, right, wrong in (("key", "mode = auto", "mode = automatic"), ("section", "[endpoint ", "[endpiont ")):
+            with self.subTest(event_id):
+                self.configure(NOWHERE)
+                self.fill(event_id)
+                self.configure(github="mode = auto", stripe="")
+                conf = pathlib.Path(self.conf)
+                conf.write_text(conf.read_text().replace(right, wrong, 1))
+                self.drain_queue(code=None)
+                self.assertEqual((len(self.files("retry")), self.files("bad")), (1, []))
+                self.drain()
+        self.assertEqual(self.effects(), ["key", "section"])
+
+    def test_a_full_database_is_named(self):
+        self.fill("g1")
+        os.rename(self.files()[0], "%s/new/%d.0" % (self.spool, (time.time() - 3600) * 1e6))  # the name says when it arrived
+        self.db.sql("CREATE FUNCTION full_disk() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$;"
+                    "CREATE TRIGGER full_disk BEFORE INSERT ON webhook_inbox FOR EACH ROW EXECUTE FUNCTION full_disk()")
+        self.drain(code=None)
+        self.assertIn("enlarge the database's disk", self.hookonce("causes", "--json", code=None).stdout)
+        self.db.sql("DROP TRIGGER full_disk ON webhook_inbox")
+        self.drain()
+        self.assertEqual(self.effects(), ["g1"])
+        self.hookonce("status", "--check")
