@@ -34,8 +34,8 @@ bool spool_replay_pending(const struct conf *conf);
 int64_t spool_newest_age(const struct conf *conf);
 /* Returns whether it is time for spool_replay_step. */
 bool spool_replay_is_due(const struct spool_replay *state, const struct db *db);
-/* For long-running processes: replays briefly if a step is due. Returns the milliseconds until the
- * next step. */
+/* For long-running processes: replays briefly, once a step is due. Returns the milliseconds until
+ * the next step. */
 int spool_replay_step(struct spool_replay *state, const struct conf *conf, struct db *db);
 
 #endif
