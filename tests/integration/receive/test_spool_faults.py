@@ -10,6 +10,10 @@ from spool_case import Case, NOWHERE, push
 
 
 class Faults(Case):
+    def setUp(self):
+        super().setUp()
+        self.env["TMPDIR"] = self.dir  # or the counts of failed deliveries would reach a later test's database
+
     def strace(self, fault, *paths):
         """The start of a command in which a system call fails. With paths, only the calls on those files or directories of the spool do."""
         return ("strace", "-o", os.devnull, "-e", "inject=" + fault, *(word for path in paths for word in ("-P", os.path.join(self.spool, path))))
