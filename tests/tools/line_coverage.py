@@ -17,6 +17,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SOURCE_LINE = re.compile(r"; (.+):(\d+)$")
+PLACE = re.compile(r"(.+):([1-9]\d*)")
 INSTRUCTION = re.compile(r" *([0-9a-f]+):\s")
 NEVER_RAN, RAN = "#####", "ran"
 
@@ -40,11 +41,12 @@ def blocks(program):
     """Yields a file, a line and a block that has code of that line. A block begins with its call of line_coverage.c, whose return address names it."""
     listing = subprocess.run(["llvm-objdump", "--disassemble", "--line-numbers", "--no-show-raw-insn", program],
                              stdout=subprocess.PIPE, text=True, check=True).stdout
-    block, lines, calling = None, [], False
+    block, lines, calling, starts = None, [], False, []
     for text in listing.splitlines():
         if instruction := INSTRUCTION.match(text):
             if calling:
                 block = int(instruction[1], 16)
+                starts.append(block)
             calling = text.endswith("<__sanitizer_cov_trace_pc>")
             if block and not calling:
                 yield from ((path, number, block) for path, number in lines)
@@ -53,6 +55,12 @@ def blocks(program):
             lines.append((source[1], int(source[2])))
         elif text.endswith(">:"):  # a function begins
             block, lines = None, []
+    # The listing names a line only where it changes, so it omits that of a block which goes on in the same line, as in "} else if".
+    places = subprocess.run(["llvm-addr2line", "--exe", program], input="".join("%x\n" % (block - 1) for block in starts),
+                            stdout=subprocess.PIPE, text=True, check=True).stdout
+    for block, place in zip(starts, places.splitlines(), strict=True):
+        if source := PLACE.match(place):
+            yield source[1], int(source[2]), block
 
 
 def measure(directory, programs):
