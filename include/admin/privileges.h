@@ -34,7 +34,7 @@ enum status privileges_grant(struct db *db, unsigned roles, const char *name) MU
 /* Columns of privileges_missing. */
 enum { MISSING_PRIVILEGES /* separated by commas */, MISSING_ROLE };
 /* Finds the privileges of a role that the session lacks on existing objects. With a user, finds
- * those that this database user lacks and the programs cannot do without. *rows is NULL, or has one
+ * those that this database user lacks. *rows is NULL, or has one
  * row, which the caller frees. */
 enum status privileges_missing(struct db *db, enum role role, const char *user,
                                struct db_rows **rows) MUST_CHECK;
