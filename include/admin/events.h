@@ -82,7 +82,7 @@ struct events_change {
     const char *rows;  /* from selection_resolve_scopes, for filter.ids; NULL: on any endpoint */
     bool handler_only; /* leaves forwards alone */
 
-    /* Results of events_select. events_release must follow. */
+    /* Results of events_select. events_change_release must follow. */
     struct selection selection;
     int64_t excluded; /* ignored events that the livemode and account filters keep out */
     int64_t receipts; /* selected events whose receipt changes, not only their forwards */
@@ -110,7 +110,7 @@ enum status events_write(struct db *db, const struct events_change *change, cons
 /* Replays delivered forwards alone, in the caller's transaction, which audit_begin has begun with
  * CODE_REQUEUED. ids: an array of message ids. Adds the number of their events to *changed. */
 enum status events_replay_forwards(struct db *db, const char *ids, int64_t *changed) MUST_CHECK;
-void events_release(struct events_change *change);
+void events_change_release(struct events_change *change);
 
 /* Return true if the heartbeats show that none is running, and that cron does not run one. */
 bool events_lack_worker(struct db *db) MUST_CHECK;

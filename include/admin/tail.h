@@ -26,6 +26,7 @@ struct tail_visitor {
 struct tail *tail_new(struct db *db, const struct events_filter *filter,
                       const struct tail_visitor *visitor) MUST_CHECK;
 void tail_free(struct tail *tail);
+SCOPED_POINTER(tail, tail_free);
 
 /* Records the state of the stored events, and reports them if the filter has a start time. */
 enum status tail_start(struct tail *tail) MUST_CHECK;

@@ -75,7 +75,7 @@ struct site_list {
 /* Fills list, which must be zeroed, and released whatever the result. The status is that of the
  * directory, and is reported on stderr; the sites' results are in the list. */
 enum status sites_run(const struct site_plan *plan, struct site_list *list) MUST_CHECK;
-void sites_release(struct site_list *list);
+void site_list_release(struct site_list *list);
 
 /* Return what the site's last turn wrote to stdout, which the caller may modify, and the reason
  * for its failure. Never NULL. Both are empty after a plan with repeat. */

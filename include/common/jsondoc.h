@@ -17,6 +17,7 @@ struct jsondoc;
 enum status jsondoc_new(const char *text, size_t len, struct buf *fixed,
                         struct jsondoc **doc) MUST_CHECK;
 void jsondoc_free(struct jsondoc *doc);
+SCOPED_POINTER(jsondoc, jsondoc_free);
 
 /* Returns what jsonpath_find does, without reading the text again for outer members. */
 const char *jsondoc_find(const struct jsondoc *doc, const char *path) MUST_CHECK;

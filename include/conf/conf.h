@@ -407,6 +407,7 @@ enum status conf_database(const char *written, const struct conf_lookup *lookup,
 enum status conf_provider(const struct preset *preset, struct conf **out,
                           char error[CONF_ERROR_MAX]) MUST_CHECK;
 void conf_free(struct conf *conf);
+SCOPED_POINTER(conf, conf_free);
 /* Returns for how many seconds purge keeps a kind of data, or KEEP_FOREVER. conf NULL: the default.
  */
 int64_t conf_retention(const struct conf *conf, enum conf_retained kind) MUST_CHECK;

@@ -36,6 +36,7 @@ enum status tenant_open(const struct conf_endpoint *section, const char *name,
 enum status tenant_at(const struct conf_endpoint *section, const char *path,
                       struct tenant **out) MUST_CHECK;
 void tenant_free(struct tenant *tenant);
+SCOPED_POINTER(tenant, tenant_free);
 
 /* For commands. Like conf_endpoint, but for SECTION/TENANT returns the tenant's own endpoint, with
  * its secrets, which conf_free frees. NULL: there is no such endpoint, or no memory. */

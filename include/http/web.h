@@ -64,6 +64,7 @@ struct web *web_new(void) MUST_CHECK;
  * proxy or a check of the certificate. address: as in a URL; "": like web_new. */
 struct web *web_new_local(const char *address) MUST_CHECK;
 void web_free(struct web *web);
+SCOPED_POINTER(web, web_free);
 
 /* Sends a request. ST_OK: a response arrived, whatever its code. ST_REFUSED: none did, and its
  * error says why. ST_NOMEM. */

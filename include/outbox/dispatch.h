@@ -40,6 +40,7 @@ void dispatch_add_progress(const struct dispatcher *d, int64_t until_ms,
                            struct queue_progress *progress);
 /* NULL is legal. */
 void dispatch_free(struct dispatcher *d);
+SCOPED_POINTER(dispatcher, dispatch_free);
 
 /* Returns the queue, set to run until nothing is due. A role that lacks privileges claims nothing:
  * the queue fails with ST_DB_SCHEMA, and logs a request to run db/roles.sql. */

@@ -80,6 +80,7 @@ struct sink_pool *sink_pool_new(void) MUST_CHECK;
 /* Aborts the running attempts, whose sinks may have the message. Each command's process group has
  * been killed on return. NULL is legal. */
 void sink_pool_free(struct sink_pool *pool);
+SCOPED_POINTER(sink_pool, sink_pool_free);
 
 /* Starts an attempt. tag is not NULL and unique in the pool; sink must outlive the attempt.
  * ST_NOMEM: nothing was started. Any other failure is a result of sink_pool_wait. */

@@ -17,6 +17,7 @@ struct site;
  * request. */
 struct responder *responder_new(void) MUST_CHECK;
 void responder_free(struct responder *responder);
+SCOPED_POINTER(responder, responder_free);
 /* Sandboxes the process (confine.h) as soon as it has read a configuration that allows this. */
 void responder_confine(struct responder *responder);
 

@@ -208,7 +208,7 @@ static enum status select_and_apply(struct page *p, struct events_change *change
         (status = events_apply(p->db, change, actor, &changed)) == ST_OK)
         action_report(p, changed > 0, "%" PRId64 " %s%s", changed, d.words->done, d.scope);
     action_check_logged(p, actor);
-    events_release(change);
+    events_change_release(change);
     return status;
 }
 

@@ -47,7 +47,7 @@ static void check_gateway(const struct gateway *gateway, const struct buf *body)
             MUST(detail[0] != '\0');
         check_reply(opened.body.json);
     }
-    content_release(&content);
+    scheme_content_release(&content);
     unverified_release(&opened);
 }
 

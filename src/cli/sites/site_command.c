@@ -30,7 +30,7 @@ enum status cmd_each_site(struct command *c, enum status (*print)(const struct c
         status = print(c, &list);
     if (status == ST_OK && stop_requested())
         status = cmd_fail(ST_REFUSED, "interrupted: run it again to continue");
-    sites_release(&list);
+    site_list_release(&list);
     return status;
 }
 

@@ -142,7 +142,7 @@ bool site_list_scan(struct site_list *list, const char *directory)
     return complete;
 }
 
-void sites_release(struct site_list *list)
+void site_list_release(struct site_list *list)
 {
     for (int i = 0; i < list->count; i++)
         free_entry(list->of[i]);

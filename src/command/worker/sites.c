@@ -312,6 +312,6 @@ enum status worker_sites_run(const struct job *job, const char *directory, int j
     /* cron mails any output */
     if (status == ST_OK && job->drain && (sites_worst(&list) != ST_OK || isatty(STDOUT_FILENO)))
         status = sites_print_table(&list);
-    sites_release(&list);
+    site_list_release(&list);
     return status;
 }

@@ -33,7 +33,7 @@ struct scheme_content {
 };
 
 void content_init(struct scheme_content *content, const void *body, size_t len);
-void content_release(struct scheme_content *content);
+void scheme_content_release(struct scheme_content *content);
 
 /* Chooses the hash, and reads a gateway's notification; statuses as for notification_read. header:
  * the signature's header, or its layout. body is NULL when signing a gateway's header. */
