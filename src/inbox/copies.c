@@ -25,19 +25,14 @@ static enum status add_note(struct request *r, const char *shared_id, const char
     enum { DIGEST_BYTES = 16 };
     const char *query = http_param(r->http, "QUERY_STRING");
     unsigned char digest[DIGEST_MAX];
-    enum status status;
-    struct buf text;
+    SCOPED(buf) text = BUF(INT_MAX);
 
-    buf_init(&text, INT_MAX);
     buf_format(&text, "%s\n%s\n%s\n%s", shared_id, r->event.type, signature,
                query != NULL ? query : "");
-    status = buf_status(&text, ST_NOMEM);
-    if (status == ST_OK)
-        status = digest_plain(DIGEST_SHA256, text.data, text.len, digest);
-    if (status == ST_OK)
-        jsonbuild_encoded(request_open_context(r), MEMBER, ENCODE_HEX, digest, DIGEST_BYTES);
-    buf_release(&text);
-    return status == ST_OK ? buf_status(&r->context, ST_NOMEM) : status;
+    TRY(buf_status(&text, ST_NOMEM));
+    TRY(digest_plain(DIGEST_SHA256, text.data, text.len, digest));
+    jsonbuild_encoded(request_open_context(r), MEMBER, ENCODE_HEX, digest, DIGEST_BYTES);
+    return buf_status(&r->context, ST_NOMEM);
 }
 
 enum status copies_note(struct request *r)
@@ -67,32 +62,28 @@ enum status copies_choose_key(struct db *db, struct request *r)
 {
     static const struct db_limits until_deadline = {.by_index = true};
     struct db_rows *rows = NULL;
-    enum status status;
 
     if (!copies_are_noted(r) || strcmp(request_key(r, 0, &r->event), r->event.id) != 0)
         return ST_OK;
-    status =
-        db_transaction(db, &until_deadline,
+    TRY(db_transaction(db, &until_deadline,
                        SQL(copies_claim, .provider = TEXT(r->endpoint->policy.scheme->provider),
                            .endpoint = TEXT(r->endpoint->name), .event_id = TEXT(r->event.id),
                            .context = JSON(r->context.data)),
-                       &rows);
-    return status == ST_OK ? request_take_key(r, rows) : status;
+                       &rows));
+    return request_take_key(r, rows);
 }
 
 enum status copies_find_key(struct db *db, const struct db_limits *limits, const char *endpoint,
                             char *id, size_t room)
 {
     struct db_limits by_index = *limits;
-    struct db_rows *rows = NULL;
-    enum status status;
+    SCOPED(db_rows) *rows = NULL;
 
     by_index.by_index = true;
-    status = db_transaction(db, &by_index,
-                            SQL(copies_taken_key, .endpoint = TEXT(endpoint), .event_id = TEXT(id)),
-                            &rows);
-    if (status == ST_OK && db_rows_count(rows) > 0)
+    TRY(db_transaction(db, &by_index,
+                       SQL(copies_taken_key, .endpoint = TEXT(endpoint), .event_id = TEXT(id)),
+                       &rows));
+    if (db_rows_count(rows) > 0)
         snprintf(id, room, "%s", db_value(rows, 0, DB_ONLY_COLUMN));
-    db_rows_free(rows);
-    return status;
+    return ST_OK;
 }

@@ -34,15 +34,13 @@ static void add_digest(struct jsonbuild to, const char *name, struct buf *text)
 static void add_object(const struct conf_endpoint *e, const struct event *event, int64_t arrived_us,
                        struct jsonbuild to)
 {
-    struct buf name;
+    SCOPED(buf) name = BUF(INT_MAX);
 
-    buf_init(&name, INT_MAX);
     if (id_read_object(&e->own, event->type, event->text, &name) || buf_failed(&name)) {
         buf_format(&name, "%s\n%s", e->policy.scheme->provider, e->name);
         add_digest(to, "object", &name);
         jsonbuild_number(to, "object_us", arrived_us);
     }
-    buf_release(&name);
 }
 
 static void add_element(const struct request *r, int i, const struct event *event, void *out)
@@ -66,7 +64,6 @@ static enum status note_list(struct request *r, struct jsonbuild context)
 
 enum status objects_note(struct request *r)
 {
-    enum status status = ST_OK;
     struct jsonbuild context;
 
     if (!objects_are_noted(r->endpoint))
@@ -77,6 +74,6 @@ enum status objects_note(struct request *r)
     if (r->elements.get == NULL)
         add_object(r->endpoint, &r->event, clock_wall_us(), context);
     else if (r->elements.count > 0)
-        status = note_list(r, context);
-    return status == ST_OK ? buf_status(&r->context, ST_NOMEM) : status;
+        TRY(note_list(r, context));
+    return buf_status(&r->context, ST_NOMEM);
 }

@@ -30,14 +30,13 @@ static enum status add_ends_of_list(struct request *r)
 {
     const struct jsonbuild events = jsonbuild_array(request_open_context(r), MEMBER);
     struct event_list first, last;
-    enum status status;
 
     event_list_begin(r->verified, &r->event, &first);
     last = first;
     for (struct event_list at = first; at.next != NULL; event_list_skip(&at))
         last = at;
-    status = add_element(events, first);
-    return status == ST_OK ? add_element(events, last) : status;
+    TRY(add_element(events, first));
+    return add_element(events, last);
 }
 
 /* Returns whether an event's older id identifies it without a comparison of the payloads. An id
@@ -52,30 +51,26 @@ static bool older_id_suffices(const struct request *r)
 
 enum status parsed_receipt_describe(struct request *r)
 {
-    enum status status = ST_OK;
-
     if (r->event.as_data.len == 0 && !r->event.is_unsplit)
         return ST_OK;
     if (r->endpoint->policy.scheme->each != NULL)
-        status = add_ends_of_list(r);
+        TRY(add_ends_of_list(r));
     else if (older_id_suffices(r))
         add_ids(jsonbuild_array(request_open_context(r), MEMBER), &r->event);
-    return status == ST_OK ? buf_status(&r->context, ST_NOMEM) : status;
+    return buf_status(&r->context, ST_NOMEM);
 }
 
 enum status parsed_receipt_find(struct db *db, struct request *r)
 {
     static const struct db_limits until_deadline = {.by_index = true};
     struct db_rows *rows = NULL;
-    enum status status;
 
     if (r->event.unreadable == NULL || !request_has_in_context(r, MEMBER))
         return ST_OK;
-    status =
-        db_transaction(db, &until_deadline,
+    TRY(db_transaction(db, &until_deadline,
                        SQL(parsed_receipt, .provider = TEXT(r->endpoint->policy.scheme->provider),
                            .endpoint = TEXT(r->endpoint->name), .context = JSON(r->context.data),
                            .key = TEXT(request_key(r, 0, &r->event))),
-                       &rows);
-    return status == ST_OK ? request_take_key(r, rows) : status;
+                       &rows));
+    return request_take_key(r, rows);
 }

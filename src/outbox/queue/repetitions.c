@@ -16,23 +16,22 @@ static const char *repeated_type(const struct conf_sink *sink)
 
 static enum status lock_and_resend(struct db *db, const struct conf_sink *sink, const char *rules)
 {
-    struct db_rows *rows = NULL;
-    enum status status = db_query(db,
-                                  SQL(repetitions_lock, .sink = TEXT(sink->name),
-                                      .provider = TEXT(sink->forwarded->preset->name),
-                                      .event_type = TEXT(repeated_type(sink))),
-                                  &rows);
+    SCOPED(db_rows) *rows = NULL;
 
-    if (status == ST_OK && db_value(rows, 0, DB_ONLY_COLUMN) != NULL)
-        status = queue_resend_delivered(db, db_value(rows, 0, DB_ONLY_COLUMN), rules);
-    db_rows_free(rows);
-    return status;
+    TRY(db_query(db,
+                 SQL(repetitions_lock, .sink = TEXT(sink->name),
+                     .provider = TEXT(sink->forwarded->preset->name),
+                     .event_type = TEXT(repeated_type(sink))),
+                 &rows));
+    if (db_value(rows, 0, DB_ONLY_COLUMN) != NULL)
+        TRY(queue_resend_delivered(db, db_value(rows, 0, DB_ONLY_COLUMN), rules));
+    return ST_OK;
 }
 
 static enum status resend_to(struct db *db, const struct conf *conf, const struct conf_sink *sink)
 {
     struct db_limits limits = sink_queue_limits;
-    struct buf rules;
+    SCOPED(buf) rules = {0};
     enum status status = queue_rules(conf, &rules);
 
     limits.fixed_plan = false; /* the resend can fire a site's triggers */
@@ -40,17 +39,14 @@ static enum status resend_to(struct db *db, const struct conf *conf, const struc
         status = db_begin(db, &limits);
     if (status == ST_OK)
         status = db_end(db, lock_and_resend(db, sink, rules.data));
-    buf_release(&rules);
     return status;
 }
 
 enum status repetitions_resend(struct db *db, const struct conf *conf)
 {
-    enum status status = ST_OK;
-
-    for (int i = 0; status == ST_OK && i < conf->sink_count; i++) {
+    for (int i = 0; i < conf->sink_count; i++) {
         if (repeated_type(&conf->sinks[i]) != NULL)
-            status = resend_to(db, conf, &conf->sinks[i]);
+            TRY(resend_to(db, conf, &conf->sinks[i]));
     }
-    return status;
+    return ST_OK;
 }
