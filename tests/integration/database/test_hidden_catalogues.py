@@ -1,5 +1,6 @@
 """A shared host may keep its customers from listing its databases, roles and settings. Everything works there."""
 import json
+import os
 import tempfile
 
 import hook
@@ -87,7 +88,9 @@ class Hidden(hook.Case):
         self.db.sql("ALTER DATABASE %s OWNER TO %s" % (self.db.name, role))
         self.addCleanup(self.db.sql, "ALTER DATABASE %s OWNER TO postgres" % self.db.name)
         self.db.sql("GRANT CREATE ON SCHEMA public TO " + self.owner)
+        user = ("--user", "nobody") if os.geteuid() == 0 else ()  # or setup would add its own user to this machine
         with tempfile.TemporaryDirectory() as directory:
             run = self.hookonce("setup", "--yes", "--config", directory + "/conf", "--database", self.db.url + " user=" + self.owner,
-                                "--endpoint", "billing", "--secret", "env:SECRET", SECRET=hook.SECRET, code=None)
+                                "--endpoint", "billing", "--secret", "env:SECRET", *user, "--server", "none",
+                                SECRET=hook.SECRET, STATE_DIRECTORY=directory, code=None)
         self.assertIn("pg_dump as the role %s cannot read" % role, run.stdout + run.stderr)

@@ -45,7 +45,7 @@ class SendEvent(Forward):
         self.assertEqual(json.loads(request.body), json.loads(event("evt_1")))
         self.deliver(event("evt_1"), "ignored")
         self.assertFails(2, "use --endpoint", "--event", "evt_1", "--url", self.app.url)
-        self.assertSigned(self.received("--url", self.app.url, "--e", "billing"), hook.SECRET)
+        self.assertSigned(self.received("--url", self.app.url, "--endpoint", "billing"), hook.SECRET)
 
     def test_errors(self):
         self.write_conf(STRIPE)

@@ -15,57 +15,6 @@ import senders
 from releases import NEW, PREVIOUS
 
 RECORD = pathlib.Path(releases.HERE, PREVIOUS + ".json")
-
-# What scripts call, in this order. The record has each exit code, and the members of --json with their types.
-COMMANDS = """help
-config
-providers --json
-providers stripe --json
-status
-status --json
-status --check --warn-age 1000d --crit-age 1000d --warn-reviews 100000 --crit-reviews 100000
-status --check
-status --prometheus
-causes --json
-list
-list --json --since 400d --limit 5
-list --state dead-lettered --json
-list --endpoint billing --type invoice.* --since 30d --page 1
-list --endpoint billing --state processed --type invoice.paid --limit 3 --page 2 --json
-find evt_s1 --json
-show evt_s1
-show --json evt_s1
-show --json evt_x1
-show --endpoint billing evt_s1
-show evt_nobody
-review
-review --json
-review --endpoint shop --limit 5 --page 2 --json
-review resolve 194 --note seen
-outbox
-outbox --json
-outbox --state published --type Invoice* --older 1m --limit 5 --page 1 --json
-handlers
-handlers --json
-handlers --endpoint billing
-pause billing
-resume billing
-retry evt_x1 --yes
-retry --state retrying --yes
-retry --endpoint shop --type orders/* --since 30d --ignored --yes
-outbox skip --state dead-lettered --limit 1 --yes
-outbox retry --yes
-log --json
-purge --payload 900d --keys 999d --blocks 10
-worker --drain --max-time 20s --batch 8 --lease 1m --max-attempts 5 --timeout 20s
-dispatch --drain --max-time 20s --jobs 1 --batch 8 --lease 1m --max-attempts 5
-migrate
-sign --secret whsec_x --time 1760090000 /dev/null
-reconcile nobody
-status --nonsense
-status --database host=/nonexistent/hookonce
-nonsense""".splitlines()
-
 JSON_TYPES = {bool: "boolean", int: "number", float: "number", str: "string", list: "array", dict: "object"}
 EVENT_DATA = ".event", ".payload"  # what a provider has sent is no interface of hookonce
 
@@ -96,7 +45,7 @@ class Scripts(releases.Old):
     def interface(self):
         self.assertEqual(self.call("migrate").returncode, 0)
         said = {}
-        for line in COMMANDS:
+        for line in releases.COMMANDS:
             run = self.call(*line.split())
             said[line] = {"exit": run.returncode}
             if "--json" in line:

@@ -73,7 +73,7 @@ class Drains(Logged):
         self.clock.advance(60)
         self.log_from_here()
         self.deliver(event("evt_1"), t=int(self.clock.now()))
-        self.assertEqual((self.statements(HEARTBEAT), self.statements("SELECT CASE WHEN name IN")), (2, 1))
+        self.assertEqual((self.statements(HEARTBEAT), self.statements("SELECT WHERE has_table_privilege")), (2, 1))
 
     def test_the_upkeep_of_cron_counts(self):
         self.drain_queue()
