@@ -61,20 +61,19 @@ static enum status open_session(const struct conf *conf, struct db **db)
 static enum status read_server(struct db *db, struct server *server)
 {
     enum { HAS_INBOX, DATABASE, MAJOR, PORT, STARTED, READS_ALL };
-    struct db_rows *rows;
+    SCOPED(db_rows) *rows = NULL;
     enum status status = db_query(db, backup_server_sql, NULL, &rows);
 
     if (status != ST_OK)
         return fail(status, db_error(db));
     if (!db_true(rows, 0, HAS_INBOX))
-        status = fail(ST_DB_SCHEMA, "the database of " BACKUP_CONF " has no inbox");
+        return fail(ST_DB_SCHEMA, "the database of " BACKUP_CONF " has no inbox");
     snprintf(server->database, sizeof(server->database), "%s", db_value(rows, 0, DATABASE));
     snprintf(server->major, sizeof(server->major), "%s", db_value(rows, 0, MAJOR));
     snprintf(server->port, sizeof(server->port), "%s", db_value(rows, 0, PORT));
     snprintf(server->started, sizeof(server->started), "%s", db_value(rows, 0, STARTED));
     server->reads_all = db_true(rows, 0, READS_ALL);
-    db_rows_free(rows);
-    return status;
+    return ST_OK;
 }
 
 static enum status describe(void *arg)
@@ -82,17 +81,14 @@ static enum status describe(void *arg)
     struct server *server = arg;
     struct db_place place;
     struct conf *conf;
-    struct db *db = NULL;
-    enum status status = load_conf(&conf);
+    SCOPED(db) *db = NULL;
 
-    if (status == ST_OK)
-        status = open_session(conf, &db);
-    if (status == ST_OK)
-        status = read_server(db, server);
-    if (status == ST_OK && db_place_read(conf->database, &place) && place.host[0] == '/')
+    TRY(load_conf(&conf));
+    TRY(open_session(conf, &db));
+    TRY(read_server(db, server));
+    if (db_place_read(conf->database, &place) && place.host[0] == '/')
         snprintf(server->sockets, sizeof(server->sockets), "%s", place.host);
-    db_free(db);
-    return status;
+    return ST_OK;
 }
 
 static enum status read_backend(struct db *db, int64_t *pid)
@@ -108,41 +104,42 @@ static enum status read_backend(struct db *db, int64_t *pid)
 static enum status refuse_pooler(const struct conf *conf, struct db *db)
 {
     int64_t first = 0, later = 0, others = 0;
-    struct db *other = NULL;
-    enum status status = read_backend(db, &first);
+    SCOPED(db) *other = NULL;
 
-    if (status != ST_OK || first == db_backend_pid(db))
-        return status;
-    status = open_session(conf, &other);
-    for (int round = 0; status == ST_OK && round < POOLER_ROUNDS; round++) {
-        status = read_backend(db, &later);
-        if (status == ST_OK)
-            status = read_backend(other, &others);
-        if (status == ST_OK && (later != first || others == first))
-            status = fail(
+    TRY(read_backend(db, &first));
+    if (first == db_backend_pid(db))
+        return ST_OK;
+    TRY(open_session(conf, &other));
+    for (int round = 0; round < POOLER_ROUNDS; round++) {
+        TRY(read_backend(db, &later));
+        TRY(read_backend(other, &others));
+        if (later != first || others == first)
+            return fail(
                 ST_REFUSED,
                 "the key database names a pooler in transaction mode, whose "
                 "other clients pg_dump would disturb: use the database's direct URL, or back it up where it is hosted");
     }
-    db_free(other);
-    return status;
+    return ST_OK;
+}
+
+/* A function of its own, so that the session ends before the exec. */
+static enum status export_login(void)
+{
+    struct conf *conf;
+    SCOPED(db) *db = NULL;
+
+    TRY(load_conf(&conf));
+    TRY(open_session(conf, &db));
+    TRY(refuse_pooler(conf, db));
+    return step_reset_environment() && db_export(db) ? ST_OK : fail(ST_NOMEM, "out of memory");
 }
 
 static enum status dump_as_role(void *arg)
 {
     const struct server *server = arg;
-    struct conf *conf;
-    struct db *db = NULL;
-    enum status status = load_conf(&conf);
 
-    if (status == ST_OK)
-        status = open_session(conf, &db);
-    if (status == ST_OK)
-        status = refuse_pooler(conf, db);
-    if (status == ST_OK && !(step_reset_environment() && db_export(db)))
-        status = fail(ST_NOMEM, "out of memory");
-    db_free(db);
-    return status == ST_OK ? step_exec("dump", server->major, NULL) : status;
+    TRY(export_login());
+    return step_exec("dump", server->major, NULL);
 }
 
 /* The configuration's user chooses the socket, so its server must prove that it runs as postgres.

@@ -4,6 +4,7 @@
 
 #include "cli/cmd.h"
 #include "common/clock.h"
+#include "common/fd.h"
 #include "common/trusted_path.h"
 
 #include <dirent.h>
@@ -126,12 +127,11 @@ static enum status compare_with_previous(const struct backup_step *step, struct 
     bool is_readable = false;
 
     for (int i = count; i >= 0 && !is_readable; i--) {
-        const int previous = i == count ? open_latest() : open_dump(dumps[i]->d_name);
+        SCOPED_FD previous = i == count ? open_latest() : open_dump(dumps[i]->d_name);
 
         if (previous < 0)
             continue;
         status = history_check(step, previous, lost_at, &is_readable);
-        close(previous);
         if (!is_readable)
             cmd_warn("warning: pg_restore cannot read " BACKUP_DUMPS "/%s",
                      i == count ? BACKUP_LATEST : dumps[i]->d_name);
@@ -139,22 +139,25 @@ static enum status compare_with_previous(const struct backup_step *step, struct 
     return status;
 }
 
+static enum status compare_in_scratch(int file, struct dirent **dumps, int count, int64_t *lost_at)
+{
+    char user[USER_NAME_MAX];
+    struct backup_step step;
+
+    TRY(scratch_create(getpwnam(BACKUP_ADMIN) != NULL ? BACKUP_ADMIN : database_user(user), &step));
+    TRY(history_begin(&step, file));
+    return compare_with_previous(&step, dumps, count, lost_at);
+}
+
 static enum status check_history(int file, int64_t *lost_at)
 {
     struct dirent **dumps = NULL;
     const int count = scandir(".", &dumps, is_confirmed, alphasort);
-    char user[USER_NAME_MAX];
-    struct backup_step step;
     enum status status, removal;
 
     if (count < 0)
         return fail_with_errno(BACKUP_DUMPS);
-    status =
-        scratch_create(getpwnam(BACKUP_ADMIN) != NULL ? BACKUP_ADMIN : database_user(user), &step);
-    if (status == ST_OK)
-        status = history_begin(&step, file);
-    if (status == ST_OK)
-        status = compare_with_previous(&step, dumps, count, lost_at);
+    status = compare_in_scratch(file, dumps, count, lost_at);
     for (int i = 0; i < count; i++)
         free(dumps[i]);
     free(dumps);
@@ -165,12 +168,9 @@ static enum status check_history(int file, int64_t *lost_at)
 /* Some file systems cannot flush a directory. */
 static bool flush_directory(void)
 {
-    const int directory = open(".", O_RDONLY | O_CLOEXEC);
-    const bool flushed = directory >= 0 && (fsync(directory) == 0 || errno == EINVAL);
+    SCOPED_FD directory = open(".", O_RDONLY | O_CLOEXEC);
 
-    if (directory >= 0)
-        close(directory);
-    return flushed;
+    return directory >= 0 && (fsync(directory) == 0 || errno == EINVAL);
 }
 
 /* Gives the finished dump its first name, and makes that durable before an expiry relies on it. */
@@ -213,11 +213,10 @@ static void remove_partial(void)
 
 enum status dumps_add(int64_t began, char database[BACKUP_NAME_MAX])
 {
-    enum status status = enter_directory();
+    enum status status;
     int file;
 
-    if (status != ST_OK)
-        return status;
+    TRY(enter_directory());
     remove_partial(); /* left by a run that was killed */
     file = open(PARTIAL, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (file < 0)
@@ -227,9 +226,9 @@ enum status dumps_add(int64_t began, char database[BACKUP_NAME_MAX])
         status = keep(file, (time_t)began);
     close(file);
     remove_partial();
-    if (status == ST_OK)
-        expire((time_t)began, is_unconfirmed, is_dump);
-    return status;
+    TRY(status);
+    expire((time_t)began, is_unconfirmed, is_dump);
+    return ST_OK;
 }
 
 enum status dumps_confirm(int64_t began, int64_t *lost_at)
@@ -247,27 +246,24 @@ enum status dumps_confirm(int64_t began, int64_t *lost_at)
     if (status == ST_OK)
         status = publish(name, (time_t)began);
     remove_partial();
-    if (status == ST_OK)
-        expire((time_t)began, is_confirmed, is_confirmed);
-    else
+    if (status != ST_OK) {
         cmd_warn("the new dump is " BACKUP_DUMPS "/%s, and " BACKUP_LATEST " is unchanged", name);
-    return status;
+        return status;
+    }
+    expire((time_t)began, is_confirmed, is_confirmed);
+    return ST_OK;
 }
 
 enum status dumps_verify(void)
 {
-    enum status status = enter_directory();
     struct stat st;
-    int file;
+    SCOPED_FD file = -1;
 
-    if (status != ST_OK)
-        return status;
+    TRY(enter_directory());
     if (lstat(BACKUP_LATEST, &st) != 0 && errno == ENOENT)
         return backup_fail(ST_REFUSED, "there is no dump yet: run sudo hookonce backup run");
     file = open_latest();
     if (file < 0)
         return fail_with_errno(BACKUP_DUMPS "/" BACKUP_LATEST);
-    status = scratch_verify(file);
-    close(file);
-    return status;
+    return scratch_verify(file);
 }

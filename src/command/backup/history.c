@@ -132,6 +132,6 @@ enum status history_check(const struct backup_step *step, int previous, int64_t 
     *is_readable = status != ST_REFUSED;
     if (status != ST_OK)
         return *is_readable ? status : ST_OK;
-    status = compare(*step, st.st_mtime, *lost_at, &difference);
-    return status == ST_OK ? refuse_loss(&difference, lost_at) : status;
+    TRY(compare(*step, st.st_mtime, *lost_at, &difference));
+    return refuse_loss(&difference, lost_at);
 }
