@@ -139,20 +139,28 @@ static void report_notes(struct doctor *d, const char *notes)
     }
 }
 
-struct conf *doctor_conf(struct doctor *d, const char *path)
+/* Reads the configuration with its secrets into *conf, and without them into d->plain_conf. */
+static enum status load_conf(struct doctor *d, const char *path, struct conf **conf,
+                             char error[CONF_ERROR_MAX])
 {
     const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS}, plain = {.need = CONF_NO_SECRETS};
-    char error[CONF_ERROR_MAX], why[DB_WHY_MAX] = "", name[USER_NAME_MAX];
-    struct conf *conf = NULL;
-    enum status status = conf_load(path, &lookup, &conf, error);
+    char why[DB_WHY_MAX] = "";
 
-    if (status == ST_OK)
-        status = conf_load(path, &plain, &d->plain_conf, error);
-    if (status == ST_OK && !db_readable(conf->database, why)) {
-        snprintf(error, sizeof(error), "database: %s", why);
-        status = ST_CONF;
+    TRY(conf_load(path, &lookup, conf, error));
+    TRY(conf_load(path, &plain, &d->plain_conf, error));
+    if (!db_readable((*conf)->database, why)) {
+        snprintf(error, CONF_ERROR_MAX, "database: %s", why);
+        return ST_CONF;
     }
-    if (status != ST_OK) {
+    return ST_OK;
+}
+
+struct conf *doctor_conf(struct doctor *d, const char *path)
+{
+    char error[CONF_ERROR_MAX], name[USER_NAME_MAX];
+    struct conf *conf = NULL;
+
+    if (load_conf(d, path, &conf, error) != ST_OK) {
         health_fail(&d->health, NULL, ST_CONF, "", error);
         conf_free(conf);
         return NULL;

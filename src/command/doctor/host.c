@@ -249,7 +249,7 @@ void doctor_spool(struct doctor *d, const struct conf *conf)
 
 static void check_alert_state(struct doctor *d, const struct conf *conf)
 {
-    struct alert_state state;
+    SCOPED(alert_state) state = {0};
     char age[TEXT_AGE_MAX];
 
     if (alert_state_load(conf, &state) != ST_OK || !alerts_writable(conf, state.error))
@@ -272,7 +272,6 @@ static void check_alert_state(struct doctor *d, const struct conf *conf)
     else if (findings_find(&d->health.findings, FINDING_ALERTS_STALE, NULL) == NULL)
         doctor_report(d, DOCTOR_OK, "alerts", "last run %s ago, %d snoozed",
                       text_age(clock_wall() - state.ran_at, age), state.snoozes.count);
-    alert_state_release(&state);
 }
 
 /* Failing channels and a stopped schedule are findings, and are printed with those. */

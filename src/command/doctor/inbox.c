@@ -101,7 +101,7 @@ static bool forwards(const struct conf *conf, const char *name)
 
 static void check_handlers(struct doctor *d, struct db *db, const struct conf *conf)
 {
-    struct db_rows *rows;
+    SCOPED(db_rows) *rows = NULL;
     char guide[CONF_PATH_MAX];
     int count = 0;
 
@@ -127,13 +127,12 @@ static void check_handlers(struct doctor *d, struct db *db, const struct conf *c
     if (count > 0)
         doctor_report(d, DOCTOR_OK, "handlers", "%d event types have a handler, built in or yours",
                       count);
-    db_rows_free(rows);
 }
 
 /* Finds a Stripe test key where live events arrive, or the reverse. */
 static void check_livemodes(struct doctor *d, struct db *db, const struct conf *conf)
 {
-    struct db_rows *rows;
+    SCOPED(db_rows) *rows = NULL;
 
     if (diagnose_livemodes(db, &rows) != ST_OK)
         return; /* a finding says why */
@@ -147,7 +146,6 @@ static void check_livemodes(struct doctor *d, struct db *db, const struct conf *
                 "api_key is a %s key, but the events are in %s mode: use the matching key",
                 live ? "test" : "live", live ? "live" : "test");
     }
-    db_rows_free(rows);
 }
 
 static void check_api_keys(struct doctor *d, const struct conf *conf)

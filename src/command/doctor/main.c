@@ -47,8 +47,8 @@ static enum status run_checks(struct command *c)
     char found[CONF_PATH_MAX], name[USER_NAME_MAX];
     const char *path = conf_choose(c->config, found), *user = find_user(c, path, name);
     const bool has_wrong_owner = as_user_check_group();
-    struct conf *conf;
-    struct db *db = NULL;
+    SCOPED(conf) *conf = NULL;
+    SCOPED(db) *db = NULL;
     bool url_checked;
 
     doctor_services(&d, path);
@@ -85,8 +85,6 @@ static enum status run_checks(struct command *c)
     doctor_end(&d);
     health_release(&d.health);
     conf_free(d.plain_conf);
-    db_free(db);
-    conf_free(conf);
     return d.failed == 0 ? ST_OK
                          : cmd_fail(ST_REFUSED, "%d of %d checks failed", d.failed, d.lines);
 }

@@ -6,6 +6,7 @@
 #include "command/send/server_errors.h"
 #include "command/send/signer.h"
 #include "common/clock.h"
+#include "common/jsonobject.h"
 #include "common/url.h"
 #include "conf/sink_advice.h"
 #include "conf/tenant.h"
@@ -14,7 +15,6 @@
 #include "provider/key_probe.h"
 
 #include <inttypes.h>
-#include <json-c/json_object.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -67,11 +67,11 @@ static void check_sink(struct doctor *d, struct web *web, const struct conf_sink
 
 void doctor_sinks(struct doctor *d, const struct conf *conf)
 {
-    struct web *web = web_new();
+    SCOPED(web) *web = web_new();
 
     for (int i = 0; web != NULL && i < conf->sink_count; i++) {
         const struct conf_sink *sink = &conf->sinks[i];
-        struct sink_request probe;
+        SCOPED(sink_request) probe = {0};
 
         if (sink->wrong != NULL || sink->type != SINK_HTTP)
             continue;
@@ -79,9 +79,7 @@ void doctor_sinks(struct doctor *d, const struct conf *conf)
             check_sink(d, web, sink, &probe);
         else
             doctor_report(d, DOCTOR_FAILED, sink->name, "out of memory");
-        sink_request_release(&probe);
     }
-    web_free(web);
 }
 
 static void report_response(struct doctor *d, struct web_response *response, enum status status,
@@ -138,8 +136,8 @@ static void post_test_event(struct doctor *d, const struct conf_endpoint *e, con
 {
     struct scheme_policy policy = e->policy; /* points into the configuration */
     struct web_response response = {.error = "out of memory"};
-    struct json_object *event = NULL;
-    struct web *web = web_new();
+    SCOPED(json_object) *event = NULL;
+    SCOPED(web) *web = web_new();
     char id[64], line[EXCERPT_MAX] = "";
     struct scheme_signing signing = {
         .policy = &policy, .time = clock_wall(), .id = id, .type = PROBE_TYPE, .test = true};
@@ -157,8 +155,6 @@ static void post_test_event(struct doctor *d, const struct conf_endpoint *e, con
     report_response(d, &response, status, server_error_explain(&response, PECULIAR_NOTHING), line,
                     clock_ms() - began);
     buf_release(&response.body);
-    json_object_put(event);
-    web_free(web);
 }
 
 static void test_endpoint(struct doctor *d, const struct conf_endpoint *e, const char *url)
@@ -217,7 +213,7 @@ static void note_missing_base_url(struct doctor *d, const struct conf *conf,
 static void check_endpoint_url(struct doctor *d, const struct conf *conf, const char *url)
 {
     const struct conf_endpoint *e = conf_route_url(conf, url);
-    struct tenant *tenant = NULL;
+    SCOPED(tenant) *tenant = NULL;
 
     if (e != NULL && e->wrong == NULL && e->has_tenants)
         e = tenant_at(e, conf_url_path(conf, url), &tenant) == ST_OK ? &tenant->endpoint : NULL;
@@ -233,7 +229,6 @@ static void check_endpoint_url(struct doctor *d, const struct conf *conf, const 
     if (e != NULL && e->wrong == NULL && e->policy.scheme->jwt.on &&
         scheme_fetches_keys(&e->policy))
         check_key_source(d, e);
-    tenant_free(tenant);
 }
 
 void doctor_url(struct doctor *d, const struct conf *conf, const char *url)

@@ -61,14 +61,13 @@ static void check_active(struct doctor *d, const struct conf_sink *forward, cons
 void doctor_rule(struct doctor *d, const struct conf_sink *forward, const char *url)
 {
     struct rule_result result;
-    struct rule_way way;
+    SCOPED(rule_way) way = {0};
 
     rule_check(forward->conf, forward->forwarded, url, &way, &result);
     if (result.state == RULE_WORKS)
         check_active(d, forward, url, &way, &result);
     else
         doctor_report(d, DOCTOR_FAILED, "rule", "%s", result.detail);
-    rule_way_release(&way);
 }
 
 bool doctor_declared_rule(struct doctor *d, const struct conf *conf, const char *url)
