@@ -4,9 +4,9 @@
 #include "cli/cmd.h"
 #include "cli/names.h"
 #include "cli/print.h"
+#include "common/jsonobject.h"
 #include "common/text.h"
 
-#include <json-c/json_object.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -68,13 +68,11 @@ void preview_print(const struct preview *preview)
 /* Lays out the object itself, so that each row keeps its own line as in every other list. */
 enum status preview_print_json(const struct preview *preview)
 {
-    struct json_object *error = json_object_new_string(preview->error);
+    SCOPED(json_object) *error = json_object_new_string(preview->error);
     const char *quoted = error == NULL ? NULL : json_object_to_json_string(error);
 
-    if (quoted == NULL) {
-        json_object_put(error);
+    if (quoted == NULL)
         return ST_NOMEM;
-    }
     printf("{\"outcome\": \"%s\", \"written\": ", preview_word(preview));
     if (preview->written != NULL)
         view_print_json(&written, preview->written);
@@ -87,7 +85,6 @@ enum status preview_print_json(const struct preview *preview)
     if (preview->error[0] != '\0')
         printf(", \"error\": %s", quoted);
     puts("}");
-    json_object_put(error);
     return ST_OK;
 }
 
@@ -111,24 +108,24 @@ static enum status preview_check(struct command *c)
 
 static enum status preview_run(struct command *c)
 {
-    struct preview preview;
+    SCOPED(preview) preview = {0};
     enum status status;
 
     (void)names_warn_endpoint(c, c->value[ENDPOINT]);
     status = preview_retry(c->db, c->conf, c->value[ENDPOINT], c->args[0], (int)c->number[TIMEOUT],
                            &preview);
-    if (preview.obstacle != NULL) {
-        (void)cmd_fail(status, "event %s %s", c->args[0], preview.obstacle);
-    } else if (status == ST_OK && c->json) {
-        status = preview_print_json(&preview);
-    } else if (status == ST_OK) {
+    if (preview.obstacle != NULL)
+        return cmd_fail(status, "event %s %s", c->args[0], preview.obstacle);
+    TRY(status);
+    if (c->json) {
+        TRY(preview_print_json(&preview));
+    } else {
         printf("event %s: ", c->args[0]);
         preview_print(&preview);
     }
-    if (status == ST_OK && preview.error[0] != '\0')
-        status = cmd_fail(ST_REFUSED, "a retry would not process the event");
-    preview_release(&preview);
-    return status;
+    if (preview.error[0] != '\0')
+        return cmd_fail(ST_REFUSED, "a retry would not process the event");
+    return ST_OK;
 }
 
 const struct cmd cmd_preview = {

@@ -219,19 +219,16 @@ static void print_event_time(const struct provider *p)
 
 static void print_one(const struct provider *p)
 {
-    struct buf text;
+    SCOPED(buf) section = BUF(TEXT_MAX), defaults = BUF(TEXT_MAX);
 
     printf("%s\n\n", p->preset->title);
-    buf_init(&text, TEXT_MAX);
-    preset_section(p->preset, &text);
-    fputs(buf_failed(&text) ? "" : text.data, stdout);
-    buf_release(&text);
+    preset_section(p->preset, &section);
+    fputs(buf_failed(&section) ? "" : section.data, stdout);
     putchar('\n');
     print_text("Setup:", p->preset->setup);
     print_text("Expects:", p->expects.data);
-    describe_defaults(endpoint(p), &text);
-    print_text("Defaults:", buf_failed(&text) ? NULL : text.data);
-    buf_release(&text);
+    describe_defaults(endpoint(p), &defaults);
+    print_text("Defaults:", buf_failed(&defaults) ? NULL : defaults.data);
     print_text("Recurring:", endpoint(p)->recurring);
     print_event_time(p);
     print_text("Order:", p->preset->order);
@@ -429,6 +426,17 @@ static enum status read_providers(const struct command *c, struct provider *prov
     return ST_OK;
 }
 
+static enum status print_providers(const struct provider *providers, int count, bool json)
+{
+    if (json)
+        return print_providers_json(providers, count);
+    if (count == 1)
+        print_one(&providers[0]);
+    else
+        print_table(providers, count);
+    return ST_OK;
+}
+
 static enum status providers_list(struct command *c)
 {
     struct provider providers[SHOWN_MAX] = {0};
@@ -438,12 +446,8 @@ static enum status providers_list(struct command *c)
     if (c->count > 0 && preset_same(c->args[0], "hmac"))
         return print_template(c->json);
     status = read_providers(c, providers, &count);
-    if (status == ST_OK && c->json)
-        status = print_providers_json(providers, count);
-    else if (status == ST_OK && count == 1)
-        print_one(&providers[0]);
-    else if (status == ST_OK)
-        print_table(providers, count);
+    if (status == ST_OK)
+        status = print_providers(providers, count, c->json);
     for (int i = 0; i < count; i++) {
         conf_free(providers[i].conf);
         buf_release(&providers[i].expects);

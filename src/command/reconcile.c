@@ -38,6 +38,11 @@ struct report {
     bool incomplete;
 };
 
+static void report_release(struct report *t)
+{
+    buf_release(&t->output);
+}
+
 /* Clears the progress line. */
 static void clear_line(const struct report *t)
 {
@@ -272,14 +277,11 @@ static enum status reconcile_check(struct command *c)
 
 static enum status reconcile_start(struct command *c)
 {
-    struct report report = {.bar = isatty(STDERR_FILENO) != 0, .json = c->value[JSON] != NULL};
-    enum status status;
+    SCOPED(report) report = {.bar = isatty(STDERR_FILENO) != 0, .json = c->value[JSON] != NULL};
 
     report.root = jsonbuild_new_object(&report.output);
     report.events = jsonbuild_array(report.root, "events");
-    status = reconcile_selected(c, &report);
-    buf_release(&report.output);
-    return status;
+    return reconcile_selected(c, &report);
 }
 
 static enum status print_sites(const struct command *c, const struct site_list *list)

@@ -3,6 +3,7 @@
 #include "admin/metrics.h"
 #include "cli/cmd.h"
 #include "cli/health_report.h"
+#include "common/jsonobject.h"
 #include "common/stop.h"
 #include "status_check.h"
 
@@ -187,14 +188,13 @@ static enum status print_rows(const struct site_list *list, enum status_format f
 
 static enum severity verdict_in_json(const struct site_entry *site)
 {
-    struct json_object *own = json_tokener_parse(site_stdout(site));
+    SCOPED(json_object) *own = json_tokener_parse(site_stdout(site));
     const char *name = json_object_get_string(json_object_object_get(own, "status"));
     enum severity verdict = SEVERITY_OK;
 
     while (verdict < SEVERITY_CRITICAL &&
            (name == NULL || strcmp(name, severity_name(verdict)) != 0))
         verdict++;
-    json_object_put(own);
     return verdict;
 }
 
@@ -274,9 +274,8 @@ static void add_lines(struct families *all, const char *site, char *text)
 /* A site that could not be measured prints no metrics. This one keeps it from going unnoticed. */
 static enum status print_site_up(const struct site_list *list)
 {
-    struct buf out;
+    SCOPED(buf) out = BUF(INT32_MAX);
 
-    buf_init(&out, INT32_MAX);
     buf_text(&out, HELP "hookonce_site_up 0 if the site could not be measured.\n"
                         "# TYPE hookonce_site_up gauge\n");
     for (int i = 0; i < list->count; i++)
