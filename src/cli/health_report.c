@@ -13,12 +13,11 @@ static void record_config_error(const char *path, struct health *health)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
-    struct conf *conf = NULL;
+    SCOPED(conf) *conf = NULL;
     enum status status;
 
     status = conf_load(conf_choose(path, found), &lookup, &conf, error);
     health_fail(health, NULL, ST_CONF, "", status != ST_OK ? error : status_text(ST_CONF));
-    conf_free(conf);
 }
 
 /* The tests have their own time limit, so they must not use up that of a site's process. */
@@ -45,12 +44,14 @@ static void load_from_database(struct command *c, struct health *health, int sec
     }
     db_until(c->db, clock_ms() + (int64_t)seconds * 1000);
     status = db_ready(c->db);
-    if (status == ST_OK && c->site != NULL)
-        site_progress(SITE_CONNECTED, (seconds + 1) * 1000);
-    if (status == ST_OK)
-        status = health_load(health, c->db, c->conf);
-    else
+    if (status != ST_OK) {
         health_fail(health, c->conf, status, db_failure(c->db)->sqlstate, db_error(c->db));
+        (void)cmd_db_fail(c->db, status);
+        return;
+    }
+    if (c->site != NULL)
+        site_progress(SITE_CONNECTED, (seconds + 1) * 1000);
+    status = health_load(health, c->db, c->conf);
     if (status != ST_OK)
         (void)cmd_db_fail(c->db, status);
 }

@@ -226,11 +226,10 @@ enum status options_read(struct command *c, const struct cmd_option *const *opti
 {
     const char *const *value = c->value + CMD_OPTIONS_MAX;
     const int64_t *number = c->number + CMD_OPTIONS_MAX;
-    enum status status = ST_OK;
 
-    for (int i = 0; status == ST_OK && i < CMD_ALL; i++) {
+    for (int i = 0; i < CMD_ALL; i++) {
         if (options[i] != NULL)
-            status = read_value(c, options[i], &c->value[i], &c->number[i]);
+            TRY(read_value(c, options[i], &c->value[i], &c->number[i]));
     }
     c->config = value[CONFIG];
     c->url = value[DATABASE];
@@ -239,7 +238,7 @@ enum status options_read(struct command *c, const struct cmd_option *const *opti
     c->json = value[JSON] != NULL;
     c->yes = value[YES] != NULL;
     c->dry_run = value[DRY_RUN] != NULL;
-    return status == ST_OK ? read_period(c, value[SINCE], value[UNTIL]) : status;
+    return read_period(c, value[SINCE], value[UNTIL]);
 }
 
 enum status cmd_number(const char *text, const char *option, long low, long high, long *out)

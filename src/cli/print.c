@@ -1,6 +1,7 @@
 #include "cli/print.h"
 
 #include "common/jsonbuild.h"
+#include "common/jsonobject.h"
 #include "common/text.h"
 
 #include <json-c/json_tokener.h>
@@ -12,16 +13,15 @@ enum { COLUMNS_MAX = 24 };
 
 enum status print_json(struct buf *json, int layout)
 {
-    struct json_object *tree = buf_failed(json) ? NULL : json_tokener_parse(json->data);
+    SCOPED(json_object) *tree = buf_failed(json) ? NULL : json_tokener_parse(json->data);
     const char *text =
         json_object_to_json_string_ext(tree, layout | JSON_C_TO_STRING_NOSLASHESCAPE);
-    bool failed = tree == NULL || text == NULL;
 
-    if (!failed)
-        puts(text);
-    json_object_put(tree);
     buf_release(json);
-    return failed ? cmd_fail(ST_NOMEM, "out of memory") : ST_OK;
+    if (tree == NULL || text == NULL)
+        return cmd_fail(ST_NOMEM, "out of memory");
+    puts(text);
+    return ST_OK;
 }
 
 void print_json_element(struct buf *json, bool first)

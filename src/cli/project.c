@@ -1,5 +1,7 @@
 #include "cli/project.h"
 
+#include "common/fd.h"
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -26,14 +28,12 @@ void project_read_path(const struct project *project, const char *name, char pat
 {
     char file[CONF_PATH_MAX + 16];
     ssize_t len;
-    int fd;
+    SCOPED_FD fd = -1;
 
     snprintf(file, sizeof(file), "%s/%s", project->state, name);
     fd = open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     len = fd >= 0 ? read(fd, path, PATH_MAX - 1) : 0;
     path[len > 0 ? len - (path[len - 1] == '\n') : 0] = '\0';
-    if (fd >= 0)
-        close(fd);
 }
 
 bool project_at(int number, struct project *project)

@@ -23,15 +23,13 @@ enum status cmd_each_site(struct command *c, enum status (*print)(const struct c
                                    .start_ms = SITE_START_MS,
                                    .run = run_site,
                                    .self = c};
-    struct site_list list = {0};
-    enum status status = sites_run(&plan, &list);
+    SCOPED(site_list) list = {0};
 
-    if (status == ST_OK)
-        status = print(c, &list);
-    if (status == ST_OK && stop_requested())
-        status = cmd_fail(ST_REFUSED, "interrupted: run it again to continue");
-    site_list_release(&list);
-    return status;
+    TRY(sites_run(&plan, &list));
+    TRY(print(c, &list));
+    if (stop_requested())
+        return cmd_fail(ST_REFUSED, "interrupted: run it again to continue");
+    return ST_OK;
 }
 
 static enum status print_table(const struct command *c UNUSED, const struct site_list *list)

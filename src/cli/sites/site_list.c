@@ -1,5 +1,6 @@
 #include "site_list.h"
 
+#include "common/fd.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "conf/site_file.h"
@@ -119,7 +120,8 @@ bool site_list_scan(struct site_list *list, const char *directory)
 {
     struct dirent **files;
     struct site_list merged = {0};
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), count, error;
+    SCOPED_FD fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int count, error;
     bool complete = false;
 
     if (fd < 0)
@@ -137,7 +139,6 @@ bool site_list_scan(struct site_list *list, const char *directory)
         free(files[i]);
     if (count >= 0)
         free(files);
-    close(fd);
     errno = error;
     return complete;
 }
