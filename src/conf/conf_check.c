@@ -383,16 +383,15 @@ static void check_scheme_keys(struct conf_reader *r, struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
     const struct conf_key *key;
-    struct buf providers;
 
     for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
+        SCOPED(buf) providers = BUF(1024);
+
         if (key->of != OF_HMAC || e->lines[n] == 0 || scheme_takes(scheme, key->name))
             continue;
-        buf_init(&providers, 1024);
         list_providers_with_key(key->name, &providers);
         conf_error(r, e->lines[n], "%s applies only to provider %s, not to %s: remove it",
                    key->name, providers.data == NULL ? "hmac" : providers.data, scheme->provider);
-        buf_release(&providers);
     }
     if (scheme != &e->own)
         override_row(r, e);
@@ -618,6 +617,29 @@ static void report_exposed(struct conf_reader *r, const struct stat *st)
                    : "");
 }
 
+static void check_endpoints(struct conf_reader *r)
+{
+    struct conf *conf = r->target.conf;
+
+    for (int i = 0; i < conf->count && r->status == ST_OK; i++) {
+        r->target.endpoint = &conf->endpoints[i];
+        check_endpoint(r, &conf->endpoints[i]);
+        conf_note_requests(r, &conf->endpoints[i]);
+    }
+    r->target.endpoint = NULL;
+}
+
+static void check_sinks(struct conf_reader *r)
+{
+    struct conf *conf = r->target.conf;
+
+    for (int i = 0; i < conf->sink_count && r->status == ST_OK; i++) {
+        r->target.sink = &conf->sinks[i];
+        conf_check_sink(r, &conf->sinks[i]);
+    }
+    r->target.sink = NULL;
+}
+
 void conf_check(struct conf_reader *r)
 {
     struct conf *conf = r->target.conf;
@@ -635,17 +657,8 @@ void conf_check(struct conf_reader *r)
     if (r->file != NULL && fstat(fileno(r->file), &st) == 0 && (st.st_mode & S_IROTH) != 0 &&
         (conf->holds_secret || exposes_endpoint_secret(conf, &st)))
         report_exposed(r, &st);
-    for (int i = 0; i < conf->count && r->status == ST_OK; i++) {
-        r->target.endpoint = &conf->endpoints[i];
-        check_endpoint(r, &conf->endpoints[i]);
-        conf_note_requests(r, &conf->endpoints[i]);
-    }
-    r->target.endpoint = NULL;
-    for (int i = 0; i < conf->sink_count && r->status == ST_OK; i++) {
-        r->target.sink = &conf->sinks[i];
-        conf_check_sink(r, &conf->sinks[i]);
-    }
-    r->target.sink = NULL;
+    check_endpoints(r);
+    check_sinks(r);
     if (r->status == ST_OK)
         conf_check_fronts(conf);
 }

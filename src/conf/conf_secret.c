@@ -137,11 +137,10 @@ static bool read_secret_file(struct conf_reader *r, const char *what, enum conf_
 bool conf_resolve(struct conf_reader *r, const char *what, const struct conf_secret *written,
                   char *text, size_t room)
 {
-    struct buf value;
+    SCOPED(buf) value = {0};
     bool resolved = conf_resolve_as(r, what, HOLDS_SECRET, written, room - 1, &value);
 
     snprintf(text, room, "%s", resolved ? value.data : "");
-    buf_wipe(&value);
     return resolved;
 }
 
@@ -195,7 +194,7 @@ void conf_read_secrets(struct conf_reader *r, const char *section_kind, const ch
     for (int i = 0; i < written->count && conf_reader_ok(r); i++) {
         const char *wrong = NULL;
         char note[CONF_ERROR_MAX];
-        struct buf text;
+        SCOPED(buf) text = {0};
 
         if (conf_resolve_as(r, "secret", holds, &written->of[i], max, &text))
             wrong = add_secret(r->target.conf, policy, text.data);
@@ -207,7 +206,6 @@ void conf_read_secrets(struct conf_reader *r, const char *section_kind, const ch
                      section_kind, name, policy->ignored);
             conf_note(r, written->of[i].line, note);
         }
-        buf_wipe(&text);
     }
 }
 
@@ -230,8 +228,7 @@ const char *conf_file_problem(const struct stat *st, enum conf_holds holds, cons
 static const char *file_problem(const char *path, enum conf_holds holds)
 {
     char absolute[CONF_PATH_MAX];
-    const char *problem;
-    struct buf text;
+    SCOPED(buf) text = {0};
     struct stat st;
 
     if (!conf_absolute_path(path, absolute))
@@ -240,9 +237,7 @@ static const char *file_problem(const char *path, enum conf_holds holds)
         return errno == EACCES ? NULL : strerror(errno);
     if (holds == HOLDS_SECRET || !S_ISREG(st.st_mode) || (st.st_mode & S_IROTH) == 0)
         return conf_file_problem(&st, HOLDS_SECRET, "");
-    problem = conf_read_file(absolute, holds, &text); /* its text tells whether it is public */
-    buf_wipe(&text);
-    return problem;
+    return conf_read_file(absolute, holds, &text); /* its text tells whether it is public */
 }
 
 bool conf_secret_file_ok(const char *path, enum conf_holds holds, char error[CONF_ERROR_MAX])

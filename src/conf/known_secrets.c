@@ -20,7 +20,7 @@ void known_secrets_add_list(struct redactor *r, const struct secrets *secrets)
 /* A file has one secret on each line. */
 static void add_file(struct redactor *r, const char *path)
 {
-    struct buf text;
+    SCOPED(buf) text = {0};
     char *rest;
 
     if (conf_read_file(path, HOLDS_SECRET, &text) == NULL) {
@@ -28,7 +28,6 @@ static void add_file(struct redactor *r, const char *path)
              line = strtok_r(NULL, "\r\n", &rest))
             redactor_add(r, line);
     }
-    buf_wipe(&text);
 }
 
 /* Adds secrets that this program has not loaded, as far as it can read them. A dispatcher loads
@@ -78,7 +77,7 @@ static void add_own(struct redactor *r, const struct conf_sink *sink)
 static void add_database(struct redactor *r, const char *conninfo)
 {
     const char *at = strstr(conninfo, "password="), *ends = url_has_scheme(conninfo) ? "&" : " ";
-    struct buf password;
+    SCOPED(buf) password = {0};
     size_t len;
 
     if (at != NULL) {
@@ -98,7 +97,6 @@ static void add_database(struct redactor *r, const char *conninfo)
     if (buf_failed(&password))
         buf_starve(&r->secrets);
     redactor_add(r, password.data);
-    buf_wipe(&password);
 }
 
 void known_secrets_add_conf(struct redactor *r, const struct conf *conf)
@@ -115,14 +113,13 @@ void known_secrets_add_conf(struct redactor *r, const struct conf *conf)
 
 static void add_tenant(struct redactor *r, const struct conf_endpoint *section, const char *name)
 {
-    struct tenant *tenant;
+    SCOPED(tenant) *tenant = NULL;
     enum status status = tenant_open(section, name, &tenant);
 
     if (status == ST_OK)
         add_endpoint(r, &tenant->endpoint);
     else if (status == ST_NOMEM)
         buf_starve(&r->secrets);
-    tenant_free(tenant);
 }
 
 static void add_cached(struct redactor *r, const struct conf *conf,

@@ -12,18 +12,16 @@ static bool peek(const char *written, const char *tenant, char text[CONF_SECRET_
     const char *file = conf_file_of(written), *name = conf_env_of(written);
     const char *value = file != NULL ? NULL : name != NULL ? getenv(name) : written;
     char path[CONF_PATH_MAX];
-    struct buf read;
-    bool readable;
+    SCOPED(buf) read = {0};
 
     snprintf(text, CONF_SECRET_FILE_MAX, "%s", value != NULL ? value : "");
     if (file == NULL || !(tenant != NULL ? conf_tenant_file(written, tenant, path)
                                          : conf_absolute_path(file, path)))
         return value != NULL;
-    readable = conf_read_file(path, HOLDS_SECRET_OR_KEY, &read) == NULL;
-    if (readable)
-        snprintf(text, CONF_SECRET_FILE_MAX, "%s", read.data);
-    buf_wipe(&read);
-    return readable;
+    if (conf_read_file(path, HOLDS_SECRET_OR_KEY, &read) != NULL)
+        return false;
+    snprintf(text, CONF_SECRET_FILE_MAX, "%s", read.data);
+    return true;
 }
 
 /* A file may hold several secrets, or one in quotes. */
