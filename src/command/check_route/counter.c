@@ -58,14 +58,14 @@ enum status counter_read(struct counter *counter, long double *added)
 enum status counter_await(struct counter *counter, long double *added)
 {
     int64_t deadline = clock_ms() + AWAIT_MS;
-    enum status status = counter_read(counter, added);
 
-    while (status == ST_OK && *added == 0 && clock_left(deadline) > 0) {
+    TRY(counter_read(counter, added));
+    while (*added == 0 && clock_left(deadline) > 0) {
         clock_jitter(POLL_MS, POLL_MS, deadline);
-        status = counter_read(counter, added);
+        TRY(counter_read(counter, added));
         counter->late |= *added != 0;
     }
-    return status;
+    return ST_OK;
 }
 
 enum status counter_settle(struct counter *counter, long double *added)

@@ -46,23 +46,19 @@ static enum status check_route_run(struct command *c)
                                         .id = c->value[ID],
                                         .overrides = &c->repeated};
     struct counter counter = {.command = c->value[COUNT]};
-    struct route route;
+    SCOPED(route) route = {0};
     long double before = 0;
-    enum status status = route_open(c, &given, &route);
+    enum status status;
 
-    if (status == ST_OK &&
-        cmd_confirmed(c, CHECKS_COUNT, "check",
-                      "call the route and change its data, so it must not be in production",
-                      &status)) {
-        if (counter.command != NULL)
-            status = counter_read(&counter, &before);
-        if (status == ST_OK)
-            status = live_route_record(c, &route.stored.live, false);
-        if (status == ST_OK)
-            status = checks_run(&route, counter.command != NULL ? &counter : NULL);
-    }
-    route_release(&route);
-    return status;
+    TRY(route_open(c, &given, &route));
+    if (!cmd_confirmed(c, CHECKS_COUNT, "check",
+                       "call the route and change its data, so it must not be in production",
+                       &status))
+        return status;
+    if (counter.command != NULL)
+        TRY(counter_read(&counter, &before));
+    TRY(live_route_record(c, &route.stored.live, false));
+    return checks_run(&route, counter.command != NULL ? &counter : NULL);
 }
 
 const struct cmd cmd_check_route = {
