@@ -108,11 +108,21 @@ static bool must_end(struct turn *t)
     return stop_requested() || clock_left(t->job.until_ms) == 0 || is_outdated(t);
 }
 
+static enum status drain_queues(struct turn *t)
+{
+    if (t->job.works && t->job.dispatches && t->given->number % 2 == 1)
+        TRY(job_send_messages(&t->job));
+    do
+        TRY(job_run(&t->job));
+    while (reloaded(t));
+    return ST_OK;
+}
+
 /* Drains a site's queues. A turn may be cut short, so receipts and messages take turns at going
  * first. */
 static enum status drain_site(struct turn *t)
 {
-    enum status status = ST_OK;
+    enum status status;
 
     t->job.replays_all = false;
     if (t->job.works && t->given->number == 0) {
@@ -121,12 +131,7 @@ static enum status drain_site(struct turn *t)
         job_note_missing_sinks(&t->job);
         enter(t, SITE_CONNECTED);
     }
-    if (t->job.works && t->job.dispatches && t->given->number % 2 == 1)
-        status = job_send_messages(&t->job);
-    if (status == ST_OK)
-        status = job_run(&t->job);
-    while (status == ST_OK && reloaded(t))
-        status = job_run(&t->job);
+    status = drain_queues(t);
     t->result->more = must_end(t);
     return status;
 }
@@ -196,15 +201,14 @@ static enum status poll_messages(struct turn *t)
 {
     for (;;) {
         struct queue queue;
-        bool over = true;
-        enum status status = job_message_queue(&t->job, &queue);
+        bool over;
 
-        if (status == ST_OK)
-            status = poll_queue(t, queue, &over);
-        if (status == ST_OK && reloaded(t))
+        TRY(job_message_queue(&t->job, &queue));
+        TRY(poll_queue(t, queue, &over));
+        if (reloaded(t))
             continue;
         if (over)
-            return status;
+            return ST_OK;
         linger(t);
     }
 }
@@ -279,20 +283,15 @@ static void wait_until_settled(const char *path)
 static enum status run_turn(void *job, const struct site_turn *given, struct site_result *result)
 {
     struct turn t = {.job = *(const struct job *)job, .given = given, .result = result};
-    struct conf *conf;
-    enum status status;
+    SCOPED(conf) *conf = NULL;
 
     if (!t.job.drain)
         wait_until_settled(given->path);
-    status = cmd_conf(given->path, CONF_SINKS_SECRETS, &conf);
-    if (status != ST_OK)
-        return status;
+    TRY(cmd_conf(given->path, CONF_SINKS_SECRETS, &conf));
     t.observer = (struct queue_observer){is_outdated, note_work, &t, continues};
     t.job.observer = &t.observer;
     t.job.conf = conf;
-    status = work_site(&t);
-    conf_free(conf);
-    return status;
+    return work_site(&t);
 }
 
 enum status worker_sites_run(const struct job *job, const char *directory, int jobs)
@@ -306,12 +305,11 @@ enum status worker_sites_run(const struct job *job, const char *directory, int j
                                    .start_ms = SITE_START_MS,
                                    .run = run_turn,
                                    .self = &shared};
-    struct site_list list = {0};
-    enum status status = sites_run(&plan, &list);
+    SCOPED(site_list) list = {0};
 
+    TRY(sites_run(&plan, &list));
     /* cron mails any output */
-    if (status == ST_OK && job->drain && (sites_worst(&list) != ST_OK || isatty(STDOUT_FILENO)))
-        status = sites_print_table(&list);
-    site_list_release(&list);
-    return status;
+    if (job->drain && (sites_worst(&list) != ST_OK || isatty(STDOUT_FILENO)))
+        return sites_print_table(&list);
+    return ST_OK;
 }
