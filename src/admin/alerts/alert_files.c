@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/digest.h"
+#include "common/fd.h"
 #include "common/runtime_dir.h"
 #include "common/user.h"
 
@@ -17,16 +18,6 @@
 #include <unistd.h>
 
 enum { READ_STEP = 16384, FILE_FLAGS = O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC };
-
-/* Preserves errno. */
-static void close_quietly(int fd)
-{
-    int saved = errno;
-
-    if (fd >= 0)
-        close(fd);
-    errno = saved;
-}
 
 /* Gives a file the group of another, the model, and its owner too if root created the file. Returns
  * whether the file then has the model's group. */
@@ -74,7 +65,7 @@ static int open_or_create(int dir, const char *name, bool *created)
     *created = fd >= 0;
     if (dir >= 0 && fd < 0 && errno == EEXIST)
         fd = openat(dir, name, O_RDWR | FILE_FLAGS);
-    close_quietly(dir);
+    fd_release(&dir);
     return fd;
 }
 
@@ -86,7 +77,7 @@ int alert_file_lock(const struct conf *conf, const char *name, int wait_ms)
 
     while (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) {
         if (errno != EWOULDBLOCK || clock_left(deadline) == 0) {
-            close_quietly(fd);
+            fd_release(&fd);
             return -1;
         }
         clock_jitter(10, 30, deadline);
@@ -98,13 +89,12 @@ bool alert_file_read(const struct conf *conf, const char *name, struct buf *out)
 {
     char path[PATH_MAX], block[READ_STEP];
     ssize_t got = -1;
-    int fd;
+    SCOPED_FD fd = -1;
 
     snprintf(path, sizeof(path), "%s/%s", conf->alerts.state, name);
     fd = open(path, O_RDONLY | FILE_FLAGS);
     while (fd >= 0 && !buf_failed(out) && (got = read(fd, block, sizeof(block))) > 0)
         buf_add(out, block, (size_t)got);
-    close_quietly(fd);
     return got >= 0;
 }
 
@@ -123,20 +113,17 @@ static bool write_all(int fd, const struct buf *text)
 bool alert_file_write(const struct conf *conf, const char *name, const struct buf *text)
 {
     char temporary[NAME_MAX];
-    int dir = open_directory(conf), fd;
-    bool written;
+    SCOPED_FD dir = open_directory(conf), fd = -1;
 
     if (dir < 0)
         return false;
     snprintf(temporary, sizeof(temporary), "%s.new", name);
     unlinkat(dir, temporary, 0);
     fd = create_file(dir, temporary);
-    written = fd >= 0 && write_all(fd, text) && renameat(dir, temporary, dir, name) == 0;
-    if (written)
-        fsync(dir);
-    close_quietly(fd);
-    close_quietly(dir);
-    return written;
+    if (fd < 0 || !write_all(fd, text) || renameat(dir, temporary, dir, name) != 0)
+        return false;
+    fsync(dir);
+    return true;
 }
 
 enum status alert_file_error(const struct conf *conf, char error[ALERT_ERROR_MAX])

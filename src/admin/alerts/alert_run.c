@@ -108,7 +108,7 @@ static enum status load_findings(struct run *r, const char *conf_error)
         .subject = "state",
         .advice =
             "check the state directory; without it, alerts are repeated and sent only hourly"};
-    struct db *db = conf_error == NULL ? conf_session(r->conf, NULL) : NULL;
+    SCOPED(db) *db = conf_error == NULL ? conf_session(r->conf, NULL) : NULL;
 
     if (conf_error != NULL)
         health_fail(r->health, NULL, ST_CONF, "", conf_error);
@@ -118,7 +118,6 @@ static enum status load_findings(struct run *r, const char *conf_error)
         return ST_NOMEM;
     if (r->saves)
         snoozes_maintain(r->conf, r->health->failure == ST_OK ? db : NULL);
-    db_free(db);
     if (r->errors->state[0] != '\0')
         findings_add(&r->health->findings, &bad_state, "%s", r->errors->state);
     return r->health->findings.starved || r->health->failure == ST_NOMEM ? ST_NOMEM : ST_OK;
@@ -195,6 +194,15 @@ static void mark_cron_channel(const struct conf *conf)
         close(fd);
 }
 
+static enum status track_and_notify(struct run *r, const char *conf_error)
+{
+    TRY(open_state(r));
+    TRY(load_findings(r, conf_error));
+    TRY(alerts_track(&r->conf->alerts, r->health, &r->state));
+    save_state(r);
+    return notify_all(r);
+}
+
 enum status alerts_run(const struct conf *conf, const char *conf_error, struct health *health,
                        struct alert_errors *errors)
 {
@@ -209,15 +217,7 @@ enum status alerts_run(const struct conf *conf, const char *conf_error, struct h
         alert_file_error(conf, errors->state);
     else if (conf->alerts.prints)
         mark_cron_channel(conf);
-    status = open_state(&r);
-    if (status == ST_OK)
-        status = load_findings(&r, conf_error);
-    if (status == ST_OK)
-        status = alerts_track(&conf->alerts, health, &r.state);
-    if (status == ST_OK) {
-        save_state(&r);
-        status = notify_all(&r);
-    }
+    status = track_and_notify(&r, conf_error);
     alert_state_release(&r.state);
     health_release(health);
     if (lock >= 0)

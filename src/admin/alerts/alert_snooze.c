@@ -64,11 +64,10 @@ static enum status load_file(const struct conf *conf, struct snooze_file *file, 
     return status;
 }
 
-static void close_file(struct snooze_file *file, int lock)
+static void snooze_file_release(struct snooze_file *file)
 {
     free(file->snoozes.of);
     free(file->entries.of);
-    close(lock);
 }
 
 enum status snoozes_load(const struct conf *conf, struct alert_list *snoozes,
@@ -117,7 +116,7 @@ static bool flush_entries(struct db *db, struct alert_list *entries, bool *unlog
 
 void snoozes_maintain(const struct conf *conf, struct db *db)
 {
-    struct snooze_file file = {0};
+    SCOPED(snooze_file) file = {0};
     char error[ALERT_ERROR_MAX];
     int lock = alert_file_lock(conf, SNOOZES_LOCK, 0);
     bool unlogged;
@@ -126,7 +125,7 @@ void snoozes_maintain(const struct conf *conf, struct db *db)
         return;
     if (load_file(conf, &file, error) == ST_JSON || flush_entries(db, &file.entries, &unlogged))
         transfer(records_save, conf, &file, error);
-    close_file(&file, lock);
+    close(lock);
 }
 
 static void copy_text(char *to, size_t size, const char *text)
@@ -189,10 +188,24 @@ static const char *check_change(const struct snooze_change *change)
                : "unknown finding code: use one such as events_dead, or all";
 }
 
+static enum status change_file(const struct conf *conf, struct db *db, struct snooze_change *change,
+                               struct actor *actor)
+{
+    SCOPED(snooze_file) file = {0};
+    const enum status status = load_file(conf, &file, change->error);
+
+    if (status != ST_OK && status != ST_JSON)
+        return status;
+    TRY(apply_change(&file, change, actor));
+    TRY(transfer(records_save, conf, &file, change->error));
+    if (flush_entries(db, &file.entries, &actor->unlogged))
+        transfer(records_save, conf, &file, change->error);
+    return ST_OK;
+}
+
 enum status alerts_snooze(const struct conf *conf, struct db *db, struct snooze_change *change,
                           struct actor *actor)
 {
-    struct snooze_file file = {0};
     const char *wrong = check_change(change);
     enum status status;
     int lock;
@@ -204,13 +217,7 @@ enum status alerts_snooze(const struct conf *conf, struct db *db, struct snooze_
     lock = alert_file_lock(conf, SNOOZES_LOCK, LOCK_WAIT_MS);
     if (lock < 0)
         return alert_file_error(conf, change->error);
-    status = load_file(conf, &file, change->error);
-    if (status == ST_OK || status == ST_JSON)
-        status = apply_change(&file, change, actor);
-    if (status == ST_OK)
-        status = transfer(records_save, conf, &file, change->error);
-    if (status == ST_OK && flush_entries(db, &file.entries, &actor->unlogged))
-        transfer(records_save, conf, &file, change->error);
-    close_file(&file, lock);
+    status = change_file(conf, db, change, actor);
+    close(lock);
     return status;
 }
