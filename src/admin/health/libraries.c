@@ -46,9 +46,9 @@ static void classify_no_rollback(struct health *h, struct finding *f,
 enum status evaluate_libraries(struct health *h, struct db *db)
 {
     struct db_params params = {0};
-    enum status status = sinks_libraries(db, &h->libraries);
 
-    for (int row = 0; h->libraries != NULL && row < db_rows_count(h->libraries); row++) {
+    TRY(sinks_libraries(db, &h->libraries));
+    for (int row = 0; row < db_rows_count(h->libraries); row++) {
         const char *name = db_value(h->libraries, row, LIBRARY_SINK);
         const struct conf_sink *sink = h->conf != NULL ? health_sink(h, name) : NULL;
         struct sdk_report report = sdk_report_parse(db_value(h->libraries, row, LIBRARY_REPORT));
@@ -57,6 +57,5 @@ enum status evaluate_libraries(struct health *h, struct db *db)
             evaluate_library(h, name, &report);
     }
     db_text(&params, REVIEW_NO_ROLLBACK);
-    return status == ST_OK ? rule_run(h, db, no_rollback_sql, &params, classify_no_rollback)
-                           : status;
+    return rule_run(h, db, no_rollback_sql, &params, classify_no_rollback);
 }
