@@ -200,31 +200,34 @@ static enum status select_and_apply(struct page *p, struct events_change *change
 {
     struct description d;
     int64_t changed;
-    enum status status = events_select(p->db, p->conf, change);
+    enum status status;
 
+    TRY(events_select(p->db, p->conf, change));
+    TRY(describe_events(p->db, p->conf, change, &d));
+    if (!action_confirmed(p, &d, "event", &p->form))
+        return ST_OK;
+    status = events_apply(p->db, change, actor, &changed);
     if (status == ST_OK)
-        status = describe_events(p->db, p->conf, change, &d);
-    if (status == ST_OK && action_confirmed(p, &d, "event", &p->form) &&
-        (status = events_apply(p->db, change, actor, &changed)) == ST_OK)
         action_report(p, changed > 0, "%" PRId64 " %s%s", changed, d.words->done, d.scope);
     action_check_logged(p, actor);
-    events_change_release(change);
     return status;
 }
 
 enum status action_events(struct page *p, const struct action *action, const char *value)
 {
-    struct events_change change = {.action = (enum events_action)action->variant};
+    SCOPED(events_change) change = {.action = (enum events_action)action->variant};
     char endpoint[ENDPOINT_MAX];
     struct actor actor;
-    enum status status = ST_OK;
 
     if (value == NULL) {
-        status = read_filter(p, action, &change.filter, &actor);
+        const enum status status = read_filter(p, action, &change.filter, &actor);
+
         if (status == ST_DB_SQL) {
             page_error(p, 400, "Invalid time", "Use the format 2026-12-31 18:00");
             return ST_OK;
         }
+        if (status != ST_OK)
+            return status;
     } else {
         read_row(p, value, endpoint, &change.filter);
         action_actor(p, action, change.filter.ids, &actor);
@@ -233,7 +236,7 @@ enum status action_events(struct page *p, const struct action *action, const cha
     }
     if (change.action == EVENTS_SKIP && matches_everything(&change.filter)) {
         page_begin(p, NULL, "Nothing was changed: skipping needs a filter", 0);
-        return status;
+        return ST_OK;
     }
     if (change.action == EVENTS_RETRY && fields_get(&p->form, "ignored") != NULL) {
         change.action = EVENTS_RETRY_IGNORED;
@@ -241,7 +244,7 @@ enum status action_events(struct page *p, const struct action *action, const cha
     }
     if (change.action == EVENTS_REPLAY)
         actor_append(&actor, "processed", NULL);
-    return status == ST_OK ? select_and_apply(p, &change, &actor) : status;
+    return select_and_apply(p, &change, &actor);
 }
 
 enum status action_messages(struct page *p, const struct action *action, const char *ids)
@@ -249,7 +252,7 @@ enum status action_messages(struct page *p, const struct action *action, const c
     const enum message_action what = (enum message_action)action->variant;
     const char *page = fields_get(&p->form, "page");
     struct message_filter filter = {.ids = ids, .conf = p->conf};
-    struct selection selection = {0};
+    SCOPED(selection) selection = {0};
     struct description d = {.of_forwards = conf_only_forwards(p->conf)};
     struct actor actor;
     int64_t changed;
@@ -270,14 +273,14 @@ enum status action_messages(struct page *p, const struct action *action, const c
         page_begin(p, NULL, "Nothing was changed: skipping needs a filter", 0);
         return ST_OK;
     }
-    status = messages_select(p->db, what, &filter, &selection);
+    TRY(messages_select(p->db, what, &filter, &selection));
+    TRY(describe_messages(p->db, what, &filter, &selection, &d));
+    if (!action_confirmed(p, &d, page_terms(p)->message, &p->form))
+        return ST_OK;
+    status = messages_change(p->db, what, &filter, &selection, &actor, &changed);
     if (status == ST_OK)
-        status = describe_messages(p->db, what, &filter, &selection, &d);
-    if (status == ST_OK && action_confirmed(p, &d, page_terms(p)->message, &p->form) &&
-        (status = messages_change(p->db, what, &filter, &selection, &actor, &changed)) == ST_OK)
         action_report(p, changed > 0, "%" PRId64 " %s%s", changed, d.words->done, d.scope);
     action_check_logged(p, &actor);
-    selection_release(&selection);
     return status;
 }
 

@@ -48,29 +48,25 @@ static const char *read_form(const struct page *p, int64_t now, struct resend *r
 enum status action_resend(struct page *p, const struct action *action UNUSED,
                           const char *value UNUSED)
 {
-    struct selection selection = {0};
+    SCOPED(selection) selection = {0};
     struct description d = {.of_forwards = conf_only_forwards(p->conf)};
     struct resend r = {0};
     struct field kept[] = {{"sink", r.sink}, {"since", r.since}, {"before", r.until}};
     const char *wrong;
     int64_t now;
-    enum status status = events_parse_time(p->db, "now", &now);
 
-    if (status != ST_OK)
-        return status;
+    TRY(events_parse_time(p->db, "now", &now));
     wrong = read_form(p, now / EVENTS_SECOND, &r);
     if (wrong != NULL) {
         page_error(p, 400, "Nothing was changed", wrong);
         return ST_OK;
     }
-    status = messages_select(p->db, MESSAGES_RETRY, &r.filter, &selection);
-    if (status == ST_OK)
-        status = describe_messages(p->db, MESSAGES_RETRY, &r.filter, &selection, &d);
-    if (status == ST_OK && action_confirmed(p, &d, page_terms(p)->message,
-                                            &(struct fields){.of = kept, .count = ARRAY_LEN(kept)}))
-        status = action_run_replay(p, r.sink, r.since, r.until);
-    selection_release(&selection);
-    return status;
+    TRY(messages_select(p->db, MESSAGES_RETRY, &r.filter, &selection));
+    TRY(describe_messages(p->db, MESSAGES_RETRY, &r.filter, &selection, &d));
+    if (!action_confirmed(p, &d, page_terms(p)->message,
+                          &(struct fields){.of = kept, .count = ARRAY_LEN(kept)}))
+        return ST_OK;
+    return action_run_replay(p, r.sink, r.since, r.until);
 }
 
 static enum status confirm_and_backfill(struct page *p, const struct backfill *backfill,
@@ -95,12 +91,10 @@ static enum status confirm_and_backfill(struct page *p, const struct backfill *b
 enum status action_backfill(struct page *p, const struct action *action, const char *value UNUSED)
 {
     struct resend r = {0};
-    struct backfill backfill = {.period = r.period, .skips = action->variant != 0};
+    SCOPED(backfill) backfill = {.period = r.period, .skips = action->variant != 0};
     int64_t now;
-    enum status status = events_parse_time(p->db, "now", &now);
 
-    if (status != ST_OK)
-        return status;
+    TRY(events_parse_time(p->db, "now", &now));
     if (read_form(p, now / EVENTS_SECOND, &r) == NULL && tenant_of(r.sink) == NULL)
         backfill.sink = conf_sink(p->conf, r.sink);
     if (!backfill_is_possible(backfill.sink)) {
@@ -108,9 +102,6 @@ enum status action_backfill(struct page *p, const struct action *action, const c
                    "A backfill needs a correctly configured forward, and a time in the past.");
         return ST_OK;
     }
-    status = backfill_select(p->db, &backfill);
-    if (status == ST_OK)
-        status = confirm_and_backfill(p, &backfill, &r);
-    backfill_release(&backfill);
-    return status;
+    TRY(backfill_select(p->db, &backfill));
+    return confirm_and_backfill(p, &backfill, &r);
 }

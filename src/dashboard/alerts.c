@@ -140,7 +140,7 @@ static void add_channels(struct page *p, const struct alert_state *state)
 
 static void add_state(struct page *p)
 {
-    struct alert_state state;
+    SCOPED(alert_state) state = {0};
     char age[TEXT_AGE_MAX];
 
     if (alert_state_load(p->conf, &state) != ST_OK)
@@ -155,7 +155,6 @@ static void add_state(struct page *p)
     add_alerts(p, &state);
     add_snoozes(p, &state);
     add_channels(p, &state);
-    alert_state_release(&state);
 }
 
 enum status alerts_page(struct page *p)

@@ -36,13 +36,12 @@ static void export_request(struct page *p)
 {
     const struct conf_lookup lookup = {export_variable, p, CONF_ALL_SECRETS};
     char error[CONF_ERROR_MAX];
-    struct conf *conf;
+    SCOPED(conf) *conf = NULL;
 
     setenv("GATEWAY_INTERFACE", "CGI/1.1", 1); /* makes the command trust REMOTE_USER */
     setenv("REMOTE_USER", p->who, 1);
     if (conf_load(p->config, &lookup, &conf, error) == ST_NOMEM)
         _exit(status_exit(ST_NOMEM));
-    conf_free(conf);
 }
 
 /* Runs the command in the child process, with its output going to the descriptor to. Closes all of

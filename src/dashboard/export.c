@@ -146,9 +146,11 @@ static enum status export_fields(struct page *p, struct fields *fields, bool pay
                                            : "Invalid time. Use the format 2026-12-31 18:00");
         return ST_OK;
     }
-    if (status == ST_OK && payloads)
-        status = audit(p, &query);
-    return status == ST_OK ? stream(&download, &query) : status;
+    if (status != ST_OK)
+        return status;
+    if (payloads)
+        TRY(audit(p, &query));
+    return stream(&download, &query);
 }
 
 enum status export_page(struct page *p)

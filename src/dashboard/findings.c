@@ -378,7 +378,7 @@ static void add_finding(struct page *p, const struct alert_state *alerts, const 
 void findings_card(struct page *p, const struct health *health, const char *subject)
 {
     const struct findings *list = &health->findings;
-    struct alert_state alerts = {0};
+    SCOPED(alert_state) alerts = {0};
     bool loaded = list->count > 0 && alert_state_load(p->conf, &alerts) == ST_OK;
     int count = 0;
 
@@ -394,5 +394,4 @@ void findings_card(struct page *p, const struct health *health, const char *subj
         buf_format(&p->html, "<p>And %d more.</p>\n", count - FINDINGS_SHOWN);
     if (count > 0)
         ui_card_end(&p->html);
-    alert_state_release(&alerts);
 }

@@ -6,12 +6,11 @@
 
 enum status status_json_page(struct page *p)
 {
-    struct health health;
+    SCOPED(health) health = {0};
 
     audience_set(AUDIENCE_TERMINAL); /* the document is that of status --json */
     p->code = page_health(p, NULL, &health);
     p->type = "application/json";
     health_json(&health, &p->html);
-    health_release(&health);
     return ST_OK;
 }
