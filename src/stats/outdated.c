@@ -40,6 +40,19 @@ int outdated_due_ms(const struct outdated *report)
     return has_news ? clock_left(report->next) : INT_MAX;
 }
 
+static enum status store_report(struct outdated *report, struct db *db)
+{
+    if (db_denied(db)) /* hosts ban clients that keep trying */
+        return ST_DB_DENIED;
+    TRY(db_ready(db));
+    TRY(db_query(db,
+                 SQL(outdated_write, .stored = TEXT(report->stored),
+                     .current = TEXT(report->current), .valid_ms = INT(VALID_MS)),
+                 NULL));
+    memcpy(report->stored, report->current, sizeof(report->stored));
+    return ST_OK;
+}
+
 enum status outdated_write(struct outdated *report, struct db *db)
 {
     int64_t deadline = db_deadline(db);
@@ -49,14 +62,7 @@ enum status outdated_write(struct outdated *report, struct db *db)
         return ST_OK;
     report->next = clock_ms() + RENEW_MS;
     db_until(db, clock_ms() + WRITE_MS);
-    status = db_denied(db) ? ST_DB_DENIED : db_ready(db); /* hosts ban clients that keep trying */
-    if (status == ST_OK)
-        status = db_query(db,
-                          SQL(outdated_write, .stored = TEXT(report->stored),
-                              .current = TEXT(report->current), .valid_ms = INT(VALID_MS)),
-                          NULL);
-    if (status == ST_OK)
-        memcpy(report->stored, report->current, sizeof(report->stored));
+    status = store_report(report, db);
     db_until(db, deadline);
     return status;
 }

@@ -104,7 +104,7 @@ static bool may_create_file(const char *conf_path)
 
 static void note_for_file(const char *conf_path, const struct refused_request *request)
 {
-    struct record_list refusals = {0};
+    SCOPED(record_list) refusals = {0};
     char path[RUNTIME_DIR_MAX];
     struct refusal one;
     int fd;
@@ -125,7 +125,6 @@ static void note_for_file(const char *conf_path, const struct refused_request *r
     add(&refusals, &one);
     (void)save(fd, &refusals);
     close(fd);
-    record_list_release(&refusals);
 }
 
 void refusals_note(const char *conf_path, const struct refused_request *request)
@@ -203,7 +202,7 @@ bool refusals_exist(const struct conf *conf)
 
 void refusals_collect(const struct conf *conf, struct response_counts *counts)
 {
-    struct record_list refusals = {0}, waiting = {0};
+    SCOPED(record_list) refusals = {0}, waiting = {0};
     char path[RUNTIME_DIR_MAX];
     int fd;
 
@@ -222,6 +221,4 @@ void refusals_collect(const struct conf *conf, struct response_counts *counts)
     if (refusals.count > 0)
         (void)save(fd, &waiting);
     close(fd);
-    record_list_release(&refusals);
-    record_list_release(&waiting);
 }
