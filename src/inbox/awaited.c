@@ -42,9 +42,11 @@ static enum status query_key(struct db *db, const struct request *r, struct db_r
 enum status awaited_choose_key(struct db *db, struct request *r)
 {
     struct db_rows *rows = NULL;
-    const enum status status = awaited_needs_key(r) ? query_key(db, r, &rows) : ST_OK;
 
-    return status == ST_OK ? request_take_key(r, rows) : status;
+    if (!awaited_needs_key(r))
+        return ST_OK;
+    TRY(query_key(db, r, &rows));
+    return request_take_key(r, rows);
 }
 
 static struct awaited_receipt_values key_of(const struct receipt *retry)
@@ -58,16 +60,15 @@ enum status awaited_find(struct db *db, const struct receipt *retry, struct awai
     enum { NEEDS_HANDLER, EVENT_TYPE, PAYLOAD, ATTEMPTS, MAY_HAVE_C_HANDLER, HAD_HANDLER, IS_TEST };
     const struct db_rows *rows;
     const char *type;
-    enum status status;
 
     memset(found, 0, sizeof(*found));
-    status = db_transaction(db, &until_deadline,
-                            SQL(awaited_read, .awaited_receipt = key_of(retry)), &found->rows);
+    TRY(db_transaction(db, &until_deadline, SQL(awaited_read, .awaited_receipt = key_of(retry)),
+                       &found->rows));
     rows = found->rows;
-    found->exists = status == ST_OK && db_rows_count(rows) > 0;
+    found->exists = db_rows_count(rows) > 0;
     found->needs_handler = found->exists && db_true(rows, 0, NEEDS_HANDLER);
     if (!found->needs_handler)
-        return status;
+        return ST_OK;
     type = db_value(rows, 0, EVENT_TYPE);
     found->receipt = (struct receipt){.provider = retry->provider,
                                       .endpoint = retry->endpoint,

@@ -162,9 +162,8 @@ static enum status commit_items(struct db *db, const struct db_limits *limits,
     for (int i = 0; i < count; i++)
         items[i] = &all[i]->item;
     *committed = 0;
-    status = db_ready(db);
-    if (status == ST_OK)
-        status = pipeline_commit(db, limits, items, count, false, committed);
+    TRY(db_ready(db));
+    status = pipeline_commit(db, limits, items, count, false, committed);
     for (int i = 0; i < *committed; i++) {
         if (items[i]->progress.stored)
             mark_stored(all[i]);

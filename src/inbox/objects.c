@@ -10,7 +10,7 @@ enum { DIGEST_BYTES = 16 };
 struct notes {
     int64_t arrived_us;
     struct jsonbuild elements; /* the member "objects" of a list */
-    struct buf ids;            /* of a list's events, each on a line */
+    struct buf *ids;           /* of a list's events, each on a line */
 };
 
 bool objects_are_noted(const struct conf_endpoint *endpoint)
@@ -18,8 +18,8 @@ bool objects_are_noted(const struct conf_endpoint *endpoint)
     return conf_recurs(endpoint, NULL) && endpoint->own.object[0].where != NULL;
 }
 
-/* Adds a member with the digest of a text, and releases the text. */
-static void add_digest(struct jsonbuild to, const char *name, struct buf *text)
+/* Adds a member with the digest of a text. */
+static void add_digest(struct jsonbuild to, const char *name, const struct buf *text)
 {
     unsigned char digest[DIGEST_MAX];
 
@@ -27,7 +27,6 @@ static void add_digest(struct jsonbuild to, const char *name, struct buf *text)
         jsonbuild_encoded(to, name, ENCODE_HEX, digest, DIGEST_BYTES);
     else
         buf_starve(to.out);
-    buf_release(text);
 }
 
 /* Adds nothing if the event names no object. */
@@ -48,18 +47,17 @@ static void add_element(const struct request *r, int i, const struct event *even
     struct notes *notes = out;
 
     add_object(r->endpoint, event, notes->arrived_us + i, jsonbuild_object(notes->elements, NULL));
-    buf_format(&notes->ids, "%s\n", event->id);
+    buf_format(notes->ids, "%s\n", event->id);
 }
 
 static enum status note_list(struct request *r, struct jsonbuild context)
 {
-    struct notes notes = {clock_wall_us(), jsonbuild_array(context, "objects"), {0}};
-    enum status status;
+    SCOPED(buf) ids = BUF(INT_MAX);
+    struct notes notes = {clock_wall_us(), jsonbuild_array(context, "objects"), &ids};
 
-    buf_init(&notes.ids, INT_MAX);
-    status = request_describe(r, add_element, &notes);
-    add_digest(context, "list", &notes.ids);
-    return status;
+    TRY(request_describe(r, add_element, &notes));
+    add_digest(context, "list", &ids);
+    return ST_OK;
 }
 
 enum status objects_note(struct request *r)

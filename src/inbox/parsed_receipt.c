@@ -17,13 +17,11 @@ static void add_ids(struct jsonbuild events, const struct event *event)
 
 static enum status add_element(struct jsonbuild events, struct event_list at)
 {
-    struct event element;
-    const enum status status = event_list_next(&at, &element);
+    SCOPED(event) element = {0};
 
-    if (status == ST_OK)
-        add_ids(events, &element);
-    event_release(&element);
-    return status;
+    TRY(event_list_next(&at, &element));
+    add_ids(events, &element);
+    return ST_OK;
 }
 
 static enum status add_ends_of_list(struct request *r)

@@ -81,6 +81,16 @@ static enum status bind_items(struct pipeline *p, struct receive_item *const *it
     return statement_bind(statement, items[first], &p->bound[p->count++]);
 }
 
+static enum status bind_statements(struct pipeline *p, struct receive_item *const *items, int count)
+{
+    for (int first = 0, end = 1; first < count; first = end++) {
+        while (end < count && items[end]->statement == items[first]->statement)
+            end++;
+        TRY(bind_items(p, items, first, end));
+    }
+    return ST_OK;
+}
+
 /* Reads the results of the first statements into their items, and returns how many those are. */
 static int read_rows(struct db *db, struct pipeline *p, int statements,
                      struct receive_item *const *items)
@@ -106,17 +116,13 @@ enum status pipeline_commit(struct db *db, const struct db_limits *limits,
                             int *committed)
 {
     struct pipeline *p = calloc(1, sizeof(*p) + (size_t)count * sizeof(struct statement));
-    enum status status = ST_OK;
+    enum status status;
     int confirmed = 0;
 
     *committed = 0;
     if (p == NULL)
         return ST_NOMEM;
-    for (int first = 0, end = 1; status == ST_OK && first < count; first = end++) {
-        while (end < count && items[end]->statement == items[first]->statement)
-            end++;
-        status = bind_items(p, items, first, end);
-    }
+    status = bind_statements(p, items, count);
     if (status == ST_OK)
         status =
             db_transactions(db, limits, p->bound, p->count, shares_commit, p->rows, &confirmed);
