@@ -31,6 +31,16 @@ bool healthz_requested(const struct http_request *request)
     return last != NULL && strcmp(last, "/healthz") == 0;
 }
 
+static enum status check_writable(struct site *site, int timeout_ms)
+{
+    db_until(site->db, clock_ms() + timeout_ms);
+    TRY(db_ready(site->db));
+    TRY(db_require_writable(site->db));
+    if (site->conf->drain_ms > 0)
+        queue_note_healthz(site->db);
+    return ST_OK;
+}
+
 static enum status ping_database(struct site *site, int timeout_ms)
 {
     struct breaker breaker;
@@ -38,12 +48,7 @@ static enum status ping_database(struct site *site, int timeout_ms)
 
     if (!breaker_enter(&breaker, site, BREAKER_CHECK, NULL))
         return ST_DB_DOWN;
-    db_until(site->db, clock_ms() + timeout_ms);
-    status = db_ready(site->db);
-    if (status == ST_OK)
-        status = db_require_writable(site->db);
-    if (status == ST_OK && site->conf->drain_ms > 0)
-        queue_note_healthz(site->db);
+    status = check_writable(site, timeout_ms);
     breaker_cancel(&breaker);
     return status;
 }

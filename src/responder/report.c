@@ -267,11 +267,10 @@ static void count_failed_events(const struct request *r, const struct response_c
         return;
     }
     for (; i < r->elements.count && i < FAILED_EVENTS_MAX; i++) {
-        struct event event;
+        SCOPED(event) event = {0};
 
         if (r->elements.get(r->elements.self, i, &event) == ST_OK)
             count_failed_event(r, i, &event, &failed, failed_events);
-        event_release(&event);
     }
     failed.response.count = r->elements.count - i;
     if (failed.response.count > 0)
@@ -511,13 +510,12 @@ static void add_header(struct buf *out, const char *name, const char *value)
 
 static void add_key(const struct request *r, struct buf *out)
 {
-    struct event first = {0};
+    SCOPED(event) first = {0};
 
     if (r->elements.get == NULL)
         add_header(out, "Hookonce-Event-Id", request_key(r, 0, &r->event));
     else if (r->elements.count > 0 && r->elements.get(r->elements.self, 0, &first) == ST_OK)
         add_header(out, "Hookonce-Event-Id", request_key(r, 0, &first));
-    event_release(&first);
 }
 
 void report_to_test_sender(const struct request *r)

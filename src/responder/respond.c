@@ -187,7 +187,7 @@ static bool serve_other_method(struct responder *responder, struct http_request 
     bool reads = http_method_is(request, "GET") || http_method_is(request, "HEAD");
     bool is_healthz = reads && healthz_requested(request);
     enum status found;
-    struct request r;
+    SCOPED(request) r = {0};
 
     request_init(&r, request, reply);
     reply->status = ST_METHOD;
@@ -196,10 +196,8 @@ static bool serve_other_method(struct responder *responder, struct http_request 
         reply->status = found == ST_OK ? healthz_check(responder->site, &r) : found;
     } else if (found == ST_OK) {
         reply->status = intake_challenge(responder->site->conf, &r);
-        if (reply->status == ST_METHOD && intake_has_event(responder->site->conf, &r)) {
-            request_release(&r);
+        if (reply->status == ST_METHOD && intake_has_event(responder->site->conf, &r))
             return false;
-        }
         fill_reply(&r);
     }
     if (!is_healthz)
@@ -209,7 +207,6 @@ static bool serve_other_method(struct responder *responder, struct http_request 
     reply->head = reply->status == ST_OK && http_method_is(request, "HEAD");
     if (!is_healthz || reply->status != ST_OK)
         report_log_response(&r);
-    request_release(&r);
     return true;
 }
 
@@ -220,6 +217,16 @@ static void add_pending(struct responder *responder, const struct request *r)
     if (responder->pending == 0 || limit < responder->pending_limit)
         responder->pending_limit = limit;
     responder->pending++;
+}
+
+static enum status find_site_and_verify(struct responder *responder, struct request *r)
+{
+    const enum status found = find_site(responder, r);
+
+    if (found != ST_OK && found != ST_CONF)
+        return found;
+    TRY(intake_request(responder->site->conf, r, responder->skips_signature));
+    return responder->skips_signature ? request_note_recovery(r, responder->recovered_us) : ST_OK;
 }
 
 /* Step 1. Returns the verified request, which is then pending; NULL: the reply is complete. */
@@ -238,11 +245,7 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
         return NULL;
     }
     request_init(r, request, reply);
-    reply->status = find_site(responder, r);
-    if (reply->status == ST_OK || reply->status == ST_CONF)
-        reply->status = intake_request(responder->site->conf, r, responder->skips_signature);
-    if (reply->status == ST_OK && responder->skips_signature)
-        reply->status = request_note_recovery(r, responder->recovered_us);
+    reply->status = find_site_and_verify(responder, r);
     if (responder->site != NULL && (reply->status == ST_OK || r->endpoint == NULL) &&
         !intake_is_url_check(r))
         responder->site->drain_requested = true;
