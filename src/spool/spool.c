@@ -3,6 +3,7 @@
 
 #include "common/audience.h"
 #include "common/clock.h"
+#include "common/fd.h"
 #include "common/random.h"
 
 #include <dirent.h>
@@ -34,13 +35,10 @@ bool spool_fail(struct spool *s, int number, const char *what)
 /* Makes a new directory's own entry durable. */
 static bool flush_parent(struct spool *s, int fd)
 {
-    int parent = openat(fd, "..", OPEN_DIR);
-    bool flushed =
-        (parent >= 0 && fsync(parent) == 0) || spool_fail(s, errno, "cannot flush a new directory");
+    SCOPED_FD parent = openat(fd, "..", OPEN_DIR);
 
-    if (parent >= 0)
-        close(parent);
-    return flushed;
+    return (parent >= 0 && fsync(parent) == 0) ||
+           spool_fail(s, errno, "cannot flush a new directory");
 }
 
 static bool open_dir(struct spool *s, int at, const char *name, bool create, int *fd)
@@ -99,16 +97,19 @@ bool spool_open(struct spool *s, const struct conf_spool *conf, enum spool_acces
 {
     static const char *const names[] = {
         [SPOOL_NEW] = "new", [SPOOL_RETRY] = "retry", [SPOOL_BAD] = "bad", [SPOOL_TMP] = "tmp"};
-    bool good;
 
     *s = (struct spool){.conf = conf, .fd = -1, .dirs = {-1, -1, -1, -1}};
-    good = open_dir(s, AT_FDCWD, conf->path, how == SPOOL_WRITE, &s->fd);
+    if (!open_dir(s, AT_FDCWD, conf->path, how == SPOOL_WRITE, &s->fd))
+        return false;
     if (s->fd < 0)
-        return good;
-    good = good && check_dir(s, how);
-    for (int i = 0; good && i < SPOOL_DIRS; i++)
-        good = open_dir(s, s->fd, names[i], how != SPOOL_INSPECT, &s->dirs[i]);
-    return good;
+        return true;
+    if (!check_dir(s, how))
+        return false;
+    for (int i = 0; i < SPOOL_DIRS; i++) {
+        if (!open_dir(s, s->fd, names[i], how != SPOOL_INSPECT, &s->dirs[i]))
+            return false;
+    }
+    return true;
 }
 
 void spool_close(struct spool *s)
@@ -223,32 +224,27 @@ bool spool_measure(struct spool *s, struct spool_usage *usage)
 
 void spool_mark(const struct spool *s, const char *marker)
 {
-    int fd = openat(s->fd, marker, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    SCOPED_FD fd = openat(s->fd, marker, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 
-    if (fd >= 0) {
+    if (fd >= 0)
         futimens(fd, NULL);
-        close(fd);
-    }
 }
 
 void spool_mark_with(const struct spool *s, const char *marker, const char *text)
 {
-    int fd = openat(s->fd, marker, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    SCOPED_FD fd =
+        openat(s->fd, marker, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
 
-    if (fd >= 0) {
+    if (fd >= 0)
         dprintf(fd, "%s", text);
-        close(fd);
-    }
 }
 
 void spool_marker_text(const struct spool *s, const char *marker, char *out, size_t room)
 {
-    int fd = openat(s->fd, marker, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    SCOPED_FD fd = openat(s->fd, marker, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     ssize_t len = fd >= 0 ? read(fd, out, room - 1) : 0;
 
     out[len > 0 ? len : 0] = '\0';
-    if (fd >= 0)
-        close(fd);
 }
 
 void spool_unmark(const struct spool *s, const char *marker)
@@ -316,26 +312,32 @@ static bool load_cache(struct spool *s, int fd, struct usage_cache *cache)
     return true;
 }
 
+static bool enter_locked(struct spool *s, int cache_fd, const char *name, size_t bytes)
+{
+    struct usage_cache cache;
+
+    if (!load_cache(s, cache_fd, &cache) || !spool_fits(s, &cache.usage, bytes))
+        return false;
+    s->waiting = cache.usage.files - cache.usage.failing;
+    if (name == NULL)
+        return true;
+    cache.usage.files++;
+    cache.usage.bytes += (int64_t)bytes;
+    save_cache(s, cache_fd, &cache);
+    return renameat(s->dirs[SPOOL_TMP], name, s->dirs[SPOOL_NEW], name) == 0 ||
+           spool_fail(s, errno, "cannot rename a file");
+}
+
 /* Checks the quotas and, unless name is NULL, moves that file from tmp/ to new/. Both happen under
  * one lock, so that concurrent writers cannot exceed the quotas. */
 static bool enter_within_quotas(struct spool *s, const char *name, size_t bytes)
 {
-    struct usage_cache cache;
     int fd = open_cache(s);
     bool good;
 
     if (fd < 0)
         return spool_fail(s, errno, "cannot write to the directory");
-    good = load_cache(s, fd, &cache) && spool_fits(s, &cache.usage, bytes);
-    if (good)
-        s->waiting = cache.usage.files - cache.usage.failing;
-    if (good && name != NULL) {
-        cache.usage.files++;
-        cache.usage.bytes += (int64_t)bytes;
-        save_cache(s, fd, &cache);
-        good = renameat(s->dirs[SPOOL_TMP], name, s->dirs[SPOOL_NEW], name) == 0 ||
-               spool_fail(s, errno, "cannot rename a file");
-    }
+    good = enter_locked(s, fd, name, bytes);
     close(fd);
     return good;
 }
@@ -407,19 +409,17 @@ static enum status read_all(int fd, size_t left, struct buf *content)
 
 enum status spool_read(struct spool *s, const struct spool_entry *entry, struct buf *content)
 {
-    int fd =
+    SCOPED_FD fd =
         openat(s->dirs[entry->dir], entry->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    enum status status = ST_REFUSED;
     struct stat st;
 
     if (fd < 0)
         return errno == ELOOP || errno == EACCES || errno == ENXIO ? ST_REFUSED : ST_IO;
     if (fstat(fd, &st) != 0)
-        status = ST_IO;
-    else if (S_ISREG(st.st_mode) && st.st_uid == geteuid() && st.st_size <= SPOOL_FILE_MAX)
-        status = read_all(fd, (size_t)st.st_size, content);
-    close(fd);
-    return status;
+        return ST_IO;
+    if (S_ISREG(st.st_mode) && st.st_uid == geteuid() && st.st_size <= SPOOL_FILE_MAX)
+        return read_all(fd, (size_t)st.st_size, content);
+    return ST_REFUSED;
 }
 
 bool spool_move(struct spool *s, const struct spool_entry *entry, enum spool_dir to)

@@ -19,11 +19,9 @@ static const char writable_sql[] =
 enum status spool_db_check(struct db *db, int64_t *clock_offset_us)
 {
     int64_t before = clock_wall_us(), after, theirs;
-    enum status status = db_count(db, writable_sql, NULL, &theirs);
 
+    TRY(db_count(db, writable_sql, NULL, &theirs));
     after = clock_wall_us();
-    if (status != ST_OK)
-        return status;
     *clock_offset_us =
         theirs < before - CLOCK_SLACK_US || theirs > after + CLOCK_SLACK_US ? theirs - after : 0;
     return db_require_writable(db);
