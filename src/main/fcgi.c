@@ -92,7 +92,7 @@ static void limit_lookups(void)
 
 int main(void)
 {
-    struct responder *rx = responder_new();
+    SCOPED(responder) *rx = responder_new();
     struct http_handler handler = {.take = responder_take,
                                    .store = responder_store,
                                    .finish = responder_finish,
@@ -121,6 +121,5 @@ int main(void)
     responder_confine(rx);
     code = http_serve(&handler);
     responder_end(rx);
-    responder_free(rx);
     return code;
 }

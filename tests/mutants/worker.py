@@ -30,7 +30,7 @@ MUTANTS = {
     9: (
         ("a retry gives a handler an invalid token's event", [("src/provider/event/unreadable.c", "UNREADABLE_TOKEN, STEP_READ", "UNREADABLE_TOKEN, STEP_HANDLER")],
          ["worker/test_retry_steps.py::Tokens::test_invalid_nested_token"]),
-        ("a retry forgets why the event was parked", [("src/worker/claim.c", "recalls ? retry_recall", "false && recalls ? retry_recall")],
+        ("a retry forgets why the event was parked", [("src/worker/claim.c", "if (recalls)", "if (false && recalls)")],
          ["worker/test_retry_steps.py::Mollie::test_advised_retry_fetches", "worker/test_retry_steps.py::Unreadable::test_advised_remedy_is_skip"]),
         ("a dead letter without a binding is ignored", [("src/worker/retry.c", "db_true(rows, 0, HAD_HANDLER)", "false")],
          ["worker/test_retry_steps.py::Unbound::test_dead_letter"]),
