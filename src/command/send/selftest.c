@@ -2,6 +2,7 @@
 #include "cli/print.h"
 #include "common/clock.h"
 #include "common/jsonbuild.h"
+#include "common/jsonobject.h"
 #include "conf/known_secrets.h"
 #include "http/own_response.h"
 #include "probe.h"
@@ -78,16 +79,15 @@ static enum status send_request(const struct trial *t, const struct test *test,
                                 const struct scheme_signing *signing, struct web_response *response,
                                 char line[EXCERPT_MAX])
 {
-    struct signed_call bare;
+    SCOPED(signed_call) bare = {0};
     struct web_call call;
-    enum status status = ST_OK;
 
     if (test->how != UNSIGNED && test->how != GET)
         return signer_post(t->web, t->url, signing, response, line);
     signed_call_init(&bare);
     if (test->how != GET) {
         buf_text(&bare.headers, "Content-Type: application/json\n");
-        status = test_mark_write(t->policy, signing->body, signing->len, &bare.headers);
+        TRY(test_mark_write(t->policy, signing->body, signing->len, &bare.headers));
     }
     call = (struct web_call){.url = t->url,
                              .headers = bare.headers.data,
@@ -95,12 +95,10 @@ static enum status send_request(const struct trial *t, const struct test *test,
                              .len = signing->len,
                              .timeout_ms = 30000,
                              .response_max = EXCERPT_BODY_MAX};
-    if (status == ST_OK)
-        status = web_call(t->web, &call, response);
+    TRY(web_call(t->web, &call, response));
     known_secrets_add_list(&bare.secrets, &t->policy->secrets);
     signed_call_quote(&bare, response, line);
-    signed_call_release(&bare);
-    return status;
+    return ST_OK;
 }
 
 /* A request's size or text is to blame only if an ordinary request has reached hookonce. */
@@ -114,7 +112,7 @@ static enum peculiarity peculiarity_of(const struct trial *t, const struct test 
 static void selftest_post(struct trial *t, const struct test *test)
 {
     struct web_response response = {.error = "out of memory"};
-    struct json_object *event;
+    SCOPED(json_object) *event = NULL;
     char id[64], line[EXCERPT_MAX];
     struct scheme_signing signing = {.policy = t->policy,
                                      .time = clock_wall() + test->shift,
@@ -141,7 +139,6 @@ static void selftest_post(struct trial *t, const struct test *test)
     else
         snprintf(t->got, sizeof(t->got), "%s", response.error);
     buf_release(&response.body);
-    json_object_put(event);
 }
 
 static bool has_outcome(const struct trial *t, const char *outcome)
@@ -334,18 +331,17 @@ static bool find_endpoint(const struct command *c, char name[CONF_NAME_MAX + 1])
 {
     const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
     char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
-    struct conf *conf = NULL;
+    SCOPED(conf) *conf = NULL;
+    const struct conf_sink *forward;
+    const struct conf_endpoint *e;
 
     name[0] = '\0';
-    if (conf_load(conf_choose(c->config, found), &lookup, &conf, error) == ST_OK) {
-        const struct conf_sink *forward = reach_forward(conf, c->args[0]);
-        const struct conf_endpoint *e =
-            forward != NULL ? forward->forwarded : conf_route_url(conf, c->args[0]);
-
-        if (e != NULL)
-            snprintf(name, CONF_NAME_MAX + 1, "%s", e->section);
-    }
-    conf_free(conf);
+    if (conf_load(conf_choose(c->config, found), &lookup, &conf, error) != ST_OK)
+        return false;
+    forward = reach_forward(conf, c->args[0]);
+    e = forward != NULL ? forward->forwarded : conf_route_url(conf, c->args[0]);
+    if (e != NULL)
+        snprintf(name, CONF_NAME_MAX + 1, "%s", e->section);
     return name[0] != '\0';
 }
 
@@ -355,17 +351,16 @@ static enum status test_url(const struct command *c, struct signer *signer)
     struct trial trial = {.url = c->args[0],
                           .policy = &signer->policy,
                           .may_be_route = is_route || signer->endpoint == NULL};
-    enum status status = require_hookonce(&trial, signer, c->json);
+    SCOPED(web) *web = NULL;
 
-    if (status != ST_OK || !scheme_can_sign(&signer->policy))
-        return status;
+    TRY(require_hookonce(&trial, signer, c->json));
+    if (!scheme_can_sign(&signer->policy))
+        return ST_OK;
     if (signer->policy.url == NULL)
         signer->policy.url = trial.url; /* some providers sign the URL */
-    trial.web = web_new();
+    trial.web = web = web_new();
     snprintf(trial.run, sizeof(trial.run), "selftest_%" PRId64 "_%d", clock_wall(), getpid());
-    status = run_tests(&trial, c->json);
-    web_free(trial.web);
-    return status;
+    return run_tests(&trial, c->json);
 }
 
 static enum status selftest_check(struct command *c)
@@ -377,25 +372,21 @@ static enum status selftest_check(struct command *c)
 
 static enum status selftest(struct command *c)
 {
-    struct signer signer = {.conf = NULL};
+    SCOPED(signer) signer = {.conf = NULL};
     const char *endpoint = c->value[ENDPOINT];
     char name[CONF_NAME_MAX + 1];
-    enum status status;
 
     if (c->value[UNSIGNED_BYTES] != NULL)
         return unsigned_test(c, (size_t)c->number[UNSIGNED_BYTES]);
     if (endpoint == NULL && c->value[SECRET] == NULL && find_endpoint(c, name))
         endpoint = name;
-    status = signer_init(&signer, c->value[PROVIDER], c->value[SECRET], endpoint, c->config);
-    if (status == ST_OK && scheme_can_sign(&signer.policy) && !probe_keeps_type(&signer.policy))
-        status =
-            cmd_fail(ST_USAGE,
-                     "cannot test this endpoint: the test events would not get the type " PROBE_TYPE
-                     ", so they would be processed like real ones");
-    if (status == ST_OK)
-        status = test_url(c, &signer);
-    signer_release(&signer);
-    return status;
+    TRY(signer_init(&signer, c->value[PROVIDER], c->value[SECRET], endpoint, c->config));
+    if (scheme_can_sign(&signer.policy) && !probe_keeps_type(&signer.policy))
+        return cmd_fail(
+            ST_USAGE,
+            "cannot test this endpoint: the test events would not get the type " PROBE_TYPE
+            ", so they would be processed like real ones");
+    return test_url(c, &signer);
 }
 
 const struct cmd cmd_selftest = {
