@@ -61,7 +61,7 @@ enum status setup_check_paths(const struct setup *s)
 /* Changes the process's user for good. Reports failures. */
 static enum status connect_as_user(const struct setup *s)
 {
-    struct db *db = db_new(s->database);
+    SCOPED(db) *db = db_new(s->database);
     enum status status;
 
     if (db == NULL || !user_become(s->user) || chdir("/") != 0)
@@ -70,14 +70,13 @@ static enum status connect_as_user(const struct setup *s)
     db_until(db, clock_ms() + SECONDS * 1000);
     status = db_ready(db);
     if (status != ST_OK)
-        (void)cmd_fail(status,
-                       "root can connect to the database, but the services' user %s cannot: %s\n"
-                       "Copy the connection's files into /etc, make %s their owner, and name them "
-                       "in the connection string, as in sslrootcert=/etc/hookonce.ca.pem or "
-                       "passfile=/etc/hookonce.pgpass",
-                       s->user, db_error(db), s->user);
-    db_free(db);
-    return status;
+        return cmd_fail(status,
+                        "root can connect to the database, but the services' user %s cannot: %s\n"
+                        "Copy the connection's files into /etc, make %s their owner, and name them "
+                        "in the connection string, as in sslrootcert=/etc/hookonce.ca.pem or "
+                        "passfile=/etc/hookonce.pgpass",
+                        s->user, db_error(db), s->user);
+    return ST_OK;
 }
 
 enum status setup_check_access(const struct setup *s)

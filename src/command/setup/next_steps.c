@@ -209,18 +209,16 @@ static void print_preparations(const struct setup *s)
 static int print_kept_url_steps(const struct setup *s, int number)
 {
     const struct conf_endpoint *e = NULL;
-    struct conf *conf = NULL;
+    SCOPED(conf) *conf = NULL;
 
     print_preparations(s);
     if (!s->dry && setup_load_conf(s, &conf) == ST_OK && conf != NULL)
         e = conf_endpoint(conf, s->name);
     if (e != NULL && e->wrong == NULL && e->rule != RULE_NONE)
-        number = setup_print_rule_steps(s, conf, e, number);
-    else
-        printf("%d. Add the web server's rule, which setup prints once the endpoint is usable.\n",
-               number++);
-    conf_free(conf);
-    return number;
+        return setup_print_rule_steps(s, conf, e, number);
+    printf("%d. Add the web server's rule, which setup prints once the endpoint is usable.\n",
+           number);
+    return number + 1;
 }
 
 /* Returns the next step's number. */

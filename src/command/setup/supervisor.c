@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* struct ucred */
 #include "supervisor.h"
 
+#include "common/fd.h"
 #include "common/user.h"
 #include "service.h"
 
@@ -51,19 +52,17 @@ static int probe(const char *path, pid_t *opener)
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     struct ucred peer = {0};
     socklen_t len = sizeof(peer);
-    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    int error = 0;
+    SCOPED_FD fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
     *opener = 0;
     if (fd < 0)
         return errno;
     snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
     if (connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0)
-        error = errno;
-    else if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0)
+        return errno;
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0)
         *opener = peer.pid;
-    close(fd);
-    return error;
+    return 0;
 }
 
 /* Returns whether a process listens on the socket, even if its queue is full. */
