@@ -2,6 +2,8 @@
  * are built. */
 #include "common/log.h"
 
+#include "common/fd.h"
+
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <poll.h>
@@ -145,11 +147,11 @@ static bool write_syslog(int level, const char *line, size_t len)
 {
     const struct sockaddr_un log = {AF_UNIX, "/dev/log"};
     static const char name[] = "hookonce: ";
-    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0), text_len;
+    SCOPED_FD fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     char text[LOG_LINE_MAX + 64], stamp[32];
     time_t now = time(NULL);
     struct tm tm;
-    bool written;
+    int text_len;
 
     if (fd < 0)
         return false;
@@ -160,10 +162,8 @@ static bool write_syslog(int level, const char *line, size_t len)
     strftime(stamp, sizeof(stamp), "%b %e %T", localtime_r(&now, &tm));
     text_len = snprintf(text, sizeof(text), "<%d>%s hookonce[%ld]: %.*s", LOG_DAEMON | level, stamp,
                         (long)getpid(), (int)len - 1, line); /* without the newline */
-    written = text_len > 0 && sendto(fd, text, (size_t)text_len, MSG_DONTWAIT | MSG_NOSIGNAL,
-                                     (const struct sockaddr *)&log, sizeof(log)) > 0;
-    close(fd);
-    return written;
+    return text_len > 0 && sendto(fd, text, (size_t)text_len, MSG_DONTWAIT | MSG_NOSIGNAL,
+                                  (const struct sockaddr *)&log, sizeof(log)) > 0;
 }
 
 static void log_write(int level, const char *line, size_t len)

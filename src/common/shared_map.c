@@ -1,5 +1,6 @@
 #include "common/shared_map.h"
 
+#include "common/fd.h"
 #include "common/runtime_dir.h"
 
 #include <fcntl.h>
@@ -72,20 +73,18 @@ static bool allocate(int fd, size_t size)
 static void *map_file(const char *name, size_t size)
 {
     char directory[RUNTIME_DIR_MAX], path[2 * RUNTIME_DIR_MAX];
-    void *memory = MAP_FAILED;
-    int fd;
+    SCOPED_FD fd = -1;
+    void *memory;
 
     if (map_count == MAPS_MAX || !runtime_dir_make(directory))
         return MAP_FAILED;
     snprintf(path, sizeof(path), "%s/%s-%zu", directory, name, size);
     fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (fd < 0)
+    if (fd < 0 || !allocate(fd, size))
         return MAP_FAILED;
-    if (allocate(fd, size))
-        memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (memory != MAP_FAILED)
         catch_bus_errors(memory, size);
-    close(fd);
     return memory;
 }
 
