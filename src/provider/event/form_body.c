@@ -265,14 +265,14 @@ enum status form_body_parse(const struct scheme *scheme, const char *content_typ
                             size_t len, struct form *form)
 {
     const struct form_text type = {content_type, strlen(content_type)};
-    enum status status = multipart_is(content_type)
-                             ? multipart_parse(type, (struct form_text){body, len}, form)
-                             : form_parse(body, len, form);
 
-    if (status == ST_OK)
-        form->charset = declared_charset(form, type);
+    if (multipart_is(content_type))
+        TRY(multipart_parse(type, (struct form_text){body, len}, form));
+    else
+        TRY(form_parse(body, len, form));
+    form->charset = declared_charset(form, type);
     form->allows_wide = allows_wide(scheme);
-    return status;
+    return ST_OK;
 }
 
 const struct form_field *form_body_event(const struct form *form, const struct scheme *scheme)

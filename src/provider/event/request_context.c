@@ -327,18 +327,18 @@ static void filter_query(struct collector *c, struct form *form)
 
 static void add_query(struct collector *c, const char *query, struct jsonbuild parameters)
 {
-    struct form form = {.store = NULL};
-    enum status status = query == NULL ? ST_FORM : form_parse(query, strlen(query), &form);
+    SCOPED(form) form = {0};
+    const enum status status = query == NULL ? ST_FORM : form_parse(query, strlen(query), &form);
 
     if (status == ST_NOMEM)
         buf_starve(parameters.out);
-    if (status == ST_OK)
-        filter_query(c, &form);
-    for (size_t i = 0; status == ST_OK && i < form.count; i++) {
+    if (status != ST_OK)
+        return;
+    filter_query(c, &form);
+    for (size_t i = 0; i < form.count; i++) {
         if (find_same(&form, i, 0) == i)
             add_parameter(&form, i, parameters);
     }
-    form_release(&form);
 }
 
 enum status request_context(const struct scheme_policy *policy, const char *selection,

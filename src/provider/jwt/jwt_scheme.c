@@ -94,16 +94,16 @@ enum status jwt_scheme_open(const struct jwt_request *r, const struct place_body
                             struct buf *text, struct jwt *jwt)
 {
     struct digest_part token = {"", 0};
-    struct buf found;
-    enum status status = find_token(r, places, &found, &token);
+    SCOPED(buf) found = {0};
+    enum status status;
     const char *why;
 
     *jwt = (struct jwt){0};
+    *text = (struct buf){0};
+    TRY(find_token(r, places, &found, &token));
     buf_init_secret(text, token.len);
     buf_add(text, token.data, token.len);
-    buf_wipe(&found);
-    if (status != ST_OK || buf_failed(text))
-        return status != ST_OK ? status : ST_NOMEM;
+    TRY(buf_status(text, ST_NOMEM));
     status = jwt_parse(text->data, text->len, r->policy->scheme->algorithm, jwt, &why);
     return status == ST_OK || status == ST_NOMEM ? status : jwt_fail(r, status, "%s", why);
 }
@@ -122,21 +122,14 @@ static enum status digest_token(const struct jwt_request *r, const struct jwt *j
 enum status jwt_scheme_verify(const struct jwt_request *r, const struct place_body *places,
                               struct buf *claims)
 {
-    struct buf found;
-    struct jwt jwt;
-    enum status status = jwt_scheme_open(r, places, &found, &jwt);
+    SCOPED(buf) found = {0};
+    SCOPED(jwt) jwt = {0};
 
-    if (status == ST_OK)
-        status = check_signature(r, &jwt);
-    if (status == ST_OK)
-        status = jwt_claims_check(r, &jwt);
-    if (status == ST_OK)
-        status = digest_token(r, &jwt);
-    if (status == ST_OK) {
-        *claims = jwt.claims;
-        jwt.claims = (struct buf){0};
-    }
-    jwt_release(&jwt);
-    buf_wipe(&found);
-    return status;
+    TRY(jwt_scheme_open(r, places, &found, &jwt));
+    TRY(check_signature(r, &jwt));
+    TRY(jwt_claims_check(r, &jwt));
+    TRY(digest_token(r, &jwt));
+    *claims = jwt.claims;
+    jwt.claims = (struct buf){0};
+    return ST_OK;
 }

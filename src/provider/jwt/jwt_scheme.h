@@ -25,8 +25,8 @@ struct jwt_request {
  * claims, and the caller releases it. */
 enum status jwt_scheme_verify(const struct jwt_request *r, const struct place_body *places,
                               struct buf *claims) MUST_CHECK;
-/* Finds and parses the request's token, without verifying it. text receives a copy of the token.
- * jwt_release and buf_wipe must follow in any case. */
+/* Finds and parses the request's token, without verifying it. text becomes a secret buffer with a
+ * copy of the token. Release text and jwt, whatever the status. */
 enum status jwt_scheme_open(const struct jwt_request *r, const struct place_body *places,
                             struct buf *text, struct jwt *jwt) MUST_CHECK;
 /* The case JWT_KEYS_CHAIN. */

@@ -115,23 +115,22 @@ enum status notification_read(const struct gateway *gateway, const struct place_
                               struct notification *n, char detail[SCHEME_DETAIL_MAX])
 {
     const char *problem;
-    enum status status;
 
     n->form = body->form;
     if (gateway->form == FORM_NONE)
-        status = use_members(n, body->json, detail);
+        TRY(use_members(n, body->json, detail));
     else if (n->form != NULL)
-        status = use_fields(n, n->form, detail);
+        TRY(use_fields(n, n->form, detail));
     else
-        status = reject(detail, "a form is expected", "");
-    if (status == ST_OK && gateway->encoded != NULL)
-        status = use_encoded(n, gateway->encoded, detail);
-    for (int i = 0; status == ST_OK && i < GATEWAY_REQUIRED; i++) {
+        return reject(detail, "a form is expected", "");
+    if (gateway->encoded != NULL)
+        TRY(use_encoded(n, gateway->encoded, detail));
+    for (int i = 0; i < GATEWAY_REQUIRED; i++) {
         if (gateway->required[i].name != NULL && !has_field(n->fields, &gateway->required[i]))
-            status = reject(detail, "it has no valid ", gateway->required[i].name);
+            return reject(detail, "it has no valid ", gateway->required[i].name);
     }
-    problem = status == ST_OK && gateway->problem != NULL ? gateway->problem(n) : NULL;
-    return problem == NULL ? status : reject(detail, problem, "");
+    problem = gateway->problem != NULL ? gateway->problem(n) : NULL;
+    return problem == NULL ? ST_OK : reject(detail, problem, "");
 }
 
 void notification_release(struct notification *n)

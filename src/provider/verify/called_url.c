@@ -31,12 +31,11 @@ static bool matches(struct scheme_policy policy, const char *url,
                     const struct http_request *request, const struct buf *body)
 {
     struct scheme_facts facts;
-    struct verified *verified;
+    SCOPED(verified) *verified = NULL;
 
     policy.url = url;
     if (scheme_verify(&policy, request, body, clock_wall(), &facts, &verified) == ST_NOMEM)
-        facts.secret = 0;
-    verified_free(verified);
+        return false;
     return facts.secret > 0;
 }
 
@@ -58,17 +57,16 @@ void called_url_check(const struct scheme_policy *policy, const struct http_requ
 {
     /* A proxy may have ended TLS without saying so. */
     static const char *const protocols[] = {"https://", "http://"};
-    struct buf url;
 
     if (policy->url == NULL || policy->scheme->jwt.on) /* a JWT's detail names its claim */
         return;
     for (size_t i = 0; i < ARRAY_LEN(protocols) && !facts->other_url; i++) {
-        buf_init(&url, URL_MAX);
+        SCOPED(buf) url = BUF(URL_MAX);
+
         buf_text(&url, protocols[i]);
         add_location(request, &url);
         if (!buf_failed(&url) && strcmp(url.data, policy->url) != 0 &&
             matches(*policy, url.data, request, body))
             describe(policy, url.data, facts);
-        buf_release(&url);
     }
 }

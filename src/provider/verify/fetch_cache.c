@@ -3,6 +3,7 @@
 #include "common/address.h"
 #include "common/clock.h"
 #include "common/digest.h"
+#include "common/fd.h"
 #include "common/log.h"
 #include "common/pem.h"
 #include "common/runtime_dir.h"
@@ -73,7 +74,7 @@ static struct unsaved *find_unsaved(const char *name)
 
 static void read_file(const char *name, struct buf *text, int64_t *expires)
 {
-    int fd = open_runtime_file(name, O_RDONLY);
+    SCOPED_FD fd = open_runtime_file(name, O_RDONLY);
     struct stat st;
     char *to;
 
@@ -84,7 +85,6 @@ static void read_file(const char *name, struct buf *text, int64_t *expires)
         buf_grew(text, (size_t)st.st_size);
         *expires = st.st_mtime;
     }
-    close(fd);
 }
 
 bool fetch_cache_load(const char *kind, const char *key, struct buf *text, int64_t *expires)
@@ -218,7 +218,7 @@ bool fetch_quota_take(uint64_t owner, int limit, int period_seconds)
     static struct quota slots[SLOTS];
     struct quota *quota = &slots[owner % SLOTS], shared;
     off_t offset = (off_t)(owner % SLOTS * sizeof(shared));
-    int fd = open_runtime_file("cert-quotas", O_RDWR | O_CREAT);
+    SCOPED_FD fd = open_runtime_file("cert-quotas", O_RDWR | O_CREAT);
     int64_t now = clock_wall();
 
     if (fd >= 0 && pread(fd, &shared, sizeof(shared), offset) == (ssize_t)sizeof(shared))
@@ -226,25 +226,19 @@ bool fetch_quota_take(uint64_t owner, int limit, int period_seconds)
     if (quota->owner != owner || quota->since > now || quota->since <= now - period_seconds)
         *quota = (struct quota){.owner = owner, .since = now};
     quota->used++;
-    if (fd >= 0) {
-        if (pwrite(fd, quota, sizeof(*quota), offset) < 0)
-            log_say("cannot share the count of fetches: %s", strerror(errno));
-        close(fd);
-    }
+    if (fd >= 0 && pwrite(fd, quota, sizeof(*quota), offset) < 0)
+        log_say("cannot share the count of fetches: %s", strerror(errno));
     return quota->used <= limit;
 }
 
 bool fetch_text(struct web_call call, struct web_response *response)
 {
-    struct web *web = web_new();
+    SCOPED(web) *web = web_new();
     const char *problem;
-    enum status status;
 
     *response = (struct web_response){.error = "out of memory"};
     call.response_max = FETCH_MAX;
-    status = web == NULL ? ST_NOMEM : web_call(web, &call, response);
-    web_free(web);
-    if (status != ST_OK)
+    if (web == NULL || web_call(web, &call, response) != ST_OK)
         return false;
     problem = pem_from_file(&response->body);
     if (response->body.starved)
