@@ -37,7 +37,7 @@ bool db_place_read(const char *conninfo, struct db_place *place)
     const char *why;
     const struct pq *pq = pq_load(&why);
     PQconninfoOption *options = NULL;
-    struct db_string string;
+    SCOPED(db_string) string = {0};
     bool read;
 
     memset(place, 0, sizeof(*place));
@@ -52,7 +52,6 @@ bool db_place_read(const char *conninfo, struct db_place *place)
     read = place->dbname[0] != '\0' || (options != NULL && take_option(options, place));
     if (options != NULL)
         pq->PQconninfoFree(options);
-    db_string_release(&string);
     return read;
 }
 
@@ -91,7 +90,7 @@ bool db_place_find_file(const char *conninfo, bool (*matches)(const char *path),
     const char *why;
     const struct pq *pq = pq_load(&why);
     PQconninfoOption *options = NULL;
-    struct db_string string;
+    SCOPED(db_string) string = {0};
     bool found;
 
     if (pq == NULL)
@@ -101,6 +100,5 @@ bool db_place_find_file(const char *conninfo, bool (*matches)(const char *path),
     found = options != NULL && find_file(options, matches, file);
     if (options != NULL)
         pq->PQconninfoFree(options);
-    db_string_release(&string);
     return found;
 }

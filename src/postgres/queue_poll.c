@@ -197,9 +197,7 @@ static enum status queue_poll(const struct queue *q)
 
 enum status queue_run(const struct queue *q)
 {
-    enum status status = q->drain ? queue_drain(q, NULL) : queue_poll(q);
-
-    if (status == ST_OK) /* else the failure must stay, and the heartbeat expires */
-        queue_leave(q);
-    return status;
+    TRY(q->drain ? queue_drain(q, NULL) : queue_poll(q));
+    queue_leave(q); /* not after a failure, which must stay: the heartbeat expires then */
+    return ST_OK;
 }
