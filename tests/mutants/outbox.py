@@ -67,7 +67,7 @@ MUTANTS = {
     5: (
         ("a public key signs the forward's key", [("src/outbox/forward/key.c", " && policy->scheme->algorithm == ALGORITHM_HMAC", "")],
          ["forward/test_check_route.py::EveryProvider::test_bad_signatures_are_bad_and_public_keys_sign_no_key"]),
-        ("only the first secret signs the forward's key", [("src/outbox/forward/key.c", "i < secrets->count && status", "i < 1 && status")],
+        ("only the first secret signs the forward's key", [("src/outbox/forward/key.c", "i < secrets->count;", "i < 1;")],
          ["forward/test_signed_key.py::SignedKey::test_every_secret_of_the_endpoint_signs"]),
         ("a receiver's words are kept with what lets others in", [("src/outbox/sink/http.c", "excerpt(response, &secrets, out);", "excerpt(response, &(struct redactor){0}, out);")],
          ["outbox/test_dispatch.py::Failures::test_receivers_words"]),

@@ -32,14 +32,11 @@ static enum status resend_to(struct db *db, const struct conf *conf, const struc
 {
     struct db_limits limits = sink_queue_limits;
     SCOPED(buf) rules = {0};
-    enum status status = queue_rules(conf, &rules);
 
     limits.fixed_plan = false; /* the resend can fire a site's triggers */
-    if (status == ST_OK)
-        status = db_begin(db, &limits);
-    if (status == ST_OK)
-        status = db_end(db, lock_and_resend(db, sink, rules.data));
-    return status;
+    TRY(queue_rules(conf, &rules));
+    TRY(db_begin(db, &limits));
+    return db_end(db, lock_and_resend(db, sink, rules.data));
 }
 
 enum status repetitions_resend(struct db *db, const struct conf *conf)

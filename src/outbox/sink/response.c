@@ -109,7 +109,7 @@ static struct listing read_listing(struct span response, struct sink_sent sent,
 {
     const char *member = strchr(listed_ids, '.') + 1, *events;
     struct listing listing = {false, false};
-    struct jsondoc *request;
+    SCOPED(jsondoc) *request = NULL;
     char list[SCHEME_PLACE_MAX];
 
     if (sent.body == NULL || jsondoc_new(sent.body, sent.len, NULL, &request) != ST_OK)
@@ -124,7 +124,6 @@ static struct listing read_listing(struct span response, struct sink_sent sent,
         listing.any |= is_listed;
         listing.all &= is_listed;
     }
-    jsondoc_free(request);
     return listing;
 }
 
