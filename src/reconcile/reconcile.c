@@ -108,6 +108,13 @@ static void say_notices(const struct reconcile *r)
                          "sign them: a route that verifies its signature rejects them");
 }
 
+static enum status run_and_record(struct reconcile *r)
+{
+    TRY(reconcile_begin(r));
+    TRY(reconcile_account_for(r, r->provider->run(r)));
+    return reconcile_record(r);
+}
+
 static enum status run_provider(struct reconcile *r)
 {
     enum status status;
@@ -116,11 +123,7 @@ static enum status run_provider(struct reconcile *r)
     buf_init(&r->subjects, SIZE_MAX - 1);
     r->web = web_new();
     r->responder = responder_new();
-    status = r->web == NULL || r->responder == NULL ? ST_NOMEM : reconcile_begin(r);
-    if (status == ST_OK)
-        status = reconcile_account_for(r, r->provider->run(r));
-    if (status == ST_OK)
-        status = reconcile_record(r);
+    status = r->web == NULL || r->responder == NULL ? ST_NOMEM : run_and_record(r);
     say_notices(r);
     left_out_release(r);
     held_free(r->held);

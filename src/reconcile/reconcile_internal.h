@@ -3,8 +3,8 @@
 #ifndef HOOKONCE_RECONCILE_INTERNAL_H
 #define HOOKONCE_RECONCILE_INTERNAL_H
 
+#include "common/jsonobject.h"
 #include "reconcile/reconcile.h"
-#include <json-c/json_object.h>
 #include <stdio.h>
 
 struct reconcile_provider {
@@ -75,6 +75,12 @@ bool reconcile_is_api_host(const struct reconcile *r, const char *url) MUST_CHEC
  * also after a failure. */
 enum status reconcile_request(struct reconcile *r, const char *url, const char *headers,
                               const char *body, struct web_response *response) MUST_CHECK;
+
+/* For SCOPED. A response that may hold secrets needs buf_wipe instead. */
+UNUSED static inline void web_response_release(struct web_response *response)
+{
+    buf_release(&response->body);
+}
 
 /* Adds a text to a set, which starts as NULL and ends with json_object_put. ST_NOMEM. */
 enum status reconcile_set_add(struct json_object **set, const char *text, bool *added) MUST_CHECK;
