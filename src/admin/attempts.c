@@ -8,17 +8,16 @@ static const char readable_sql[] = "SELECT has_table_privilege('hookonce_attempt
 enum status attempts_select(struct db *db, const struct view *view, const struct db_params *params,
                             struct db_rows **rows)
 {
+    struct view complete = *view;
     int64_t readable = 0;
-    enum status status = db_count(db, readable_sql, NULL, &readable);
-    const struct sql_part parts[] = {
+
+    *rows = NULL;
+    TRY(db_count(db, readable_sql, NULL, &readable));
+    complete.parts = (const struct sql_part[]){
         {"attempts_table", readable ? "hookonce_attempts" : attempts_none_sql},
         {0},
     };
-    struct view complete = *view;
-
-    *rows = NULL;
-    complete.parts = parts;
-    return status == ST_OK ? view_select(db, &complete, params, rows) : status;
+    return view_select(db, &complete, params, rows);
 }
 
 static const struct view_column columns[] = {

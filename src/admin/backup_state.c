@@ -87,17 +87,14 @@ enum backup_coverage backup_coverage(const struct conf *conf)
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     char error[CONF_ERROR_MAX];
     struct db_place given, dumped;
-    struct conf *own = NULL;
-    enum backup_coverage coverage = BACKUP_OMITS;
+    SCOPED(conf) *own = NULL;
 
     if (backup_is_own_file(conf->source))
         return BACKUP_COVERS;
     if (conf_load(BACKUP_CONF, &lookup, &own, error) == ST_OK && read_place(own, &dumped) &&
         read_place(conf, &given))
-        coverage = compare_places(&given, &dumped);
-    else if (conf->site == NULL &&
-             strncmp(conf->source, "/etc/hookonce", strlen("/etc/hookonce")) == 0)
-        coverage = BACKUP_MAY_COVER; /* a separate role's user may not read BACKUP_CONF */
-    conf_free(own);
-    return coverage;
+        return compare_places(&given, &dumped);
+    if (conf->site == NULL && strncmp(conf->source, "/etc/hookonce", strlen("/etc/hookonce")) == 0)
+        return BACKUP_MAY_COVER; /* a separate role's user may not read BACKUP_CONF */
+    return BACKUP_OMITS;
 }

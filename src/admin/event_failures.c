@@ -23,21 +23,21 @@ static const char readable_sql[] =
 enum status event_failures_columns(struct db *db, struct sql_part *part)
 {
     int64_t readable = 0;
-    enum status status = db_count(db, readable_sql, NULL, &readable);
 
+    TRY(db_count(db, readable_sql, NULL, &readable));
     *part = (struct sql_part){"failure_columns",
                               readable ? ":event_failures" : ":event_failures_unknown"};
-    return status;
+    return ST_OK;
 }
 
 enum status event_failures_hours(struct db *db, int hours, struct db_rows **rows)
 {
     int64_t readable = 0;
-    enum status status = db_count(db, readable_sql, NULL, &readable);
 
     *rows = NULL;
-    if (status != ST_OK || readable == 0)
-        return status;
+    TRY(db_count(db, readable_sql, NULL, &readable));
+    if (readable == 0)
+        return ST_OK;
     return view_query(
         db, SQL(event_failures_hours, .hours = INT(hours), .sample = INT(HOURLY_SAMPLE)), rows);
 }

@@ -1,6 +1,7 @@
 #include "admin/rejected.h"
 
 #include "admin/rejected.sql.h"
+#include "common/jsonobject.h"
 #include "common/text.h"
 
 #include <inttypes.h>
@@ -51,7 +52,7 @@ static void add_clean(struct buf *out, const char *before, const char *text)
 
 void rejected_request(const struct db_rows *rows, int row, struct buf *out)
 {
-    struct json_object *headers = json_tokener_parse(db_value(rows, row, SAMPLE_HEADERS));
+    SCOPED(json_object) *headers = json_tokener_parse(db_value(rows, row, SAMPLE_HEADERS));
     struct json_object_iterator at, end;
 
     if (headers == NULL) {
@@ -67,7 +68,6 @@ void rejected_request(const struct db_rows *rows, int row, struct buf *out)
     }
     if (db_number(rows, row, SAMPLE_OMITTED) > 0)
         buf_format(out, "\n(%" PRId64 " more not kept)", db_number(rows, row, SAMPLE_OMITTED));
-    json_object_put(headers);
 }
 
 const char *rejected_skew(const struct db_rows *rows, int row, char out[REJECTED_SKEW_MAX])

@@ -246,12 +246,12 @@ void rule_text(const struct rule_server *server, const struct conf_endpoint *end
     static const char in_paths[] = "/._-~+@:=", in_urls[] = "/._-~+@:=[]";
     const struct url url = url_split(endpoint->url);
     const char *query = url.query + (url.query[0] == '?');
-    struct buf offer, path, host_pattern, path_pattern, query_pattern, target_pattern;
-    struct buf *const texts[] = {&offer,        &path,          &host_pattern,
-                                 &path_pattern, &query_pattern, &target_pattern};
+    SCOPED(buf) offer = BUF(out->cap), path = BUF(out->cap), host_pattern = BUF(out->cap),
+                path_pattern = BUF(out->cap), query_pattern = BUF(out->cap),
+                target_pattern = BUF(out->cap);
+    const struct buf *const texts[] = {&offer,        &path,          &host_pattern,
+                                       &path_pattern, &query_pattern, &target_pattern};
 
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
-        buf_init(texts[i], out->cap);
     add_offer(endpoint, target, &offer);
     buf_format(&path, "%s%.*s", *url.path == '/' ? "" : "/", (int)strcspn(url.path, "?#"),
                url.path);
@@ -289,6 +289,4 @@ void rule_text(const struct rule_server *server, const struct conf_endpoint *end
                    "# Adapt the one in the guide \"Keep your route's URL\".\n",
                    in_paths);
     }
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
-        buf_release(texts[i]);
 }

@@ -73,7 +73,7 @@ bool rule_way_of_forward(struct rule_way *way, const struct conf_endpoint *endpo
 {
     static const struct conf_lookup with_secrets = {.need = CONF_SINKS_SECRETS};
     const struct conf_sink *forward = endpoint->forwards.sinks[0];
-    struct conf *reloaded = NULL;
+    SCOPED(conf) *reloaded = NULL;
     char error[CONF_ERROR_MAX];
     bool follows;
 
@@ -84,7 +84,6 @@ bool rule_way_of_forward(struct rule_way *way, const struct conf_endpoint *endpo
         forward = conf_sink(reloaded, forward->name);
     follows = forward != NULL && is_resolved(forward) &&
               follow(way, forward, scheme_header(endpoint->policy.scheme), url);
-    conf_free(reloaded);
     return follows && (way->is_elsewhere || way->headers.len > 0 || way->authorities != NULL);
 }
 

@@ -4,12 +4,12 @@ static enum status ask(struct db *db, const char *sql, const char *ticket, bool 
 {
     struct db_params params = {0};
     int64_t count = 0;
-    enum status status;
 
+    *yes = false;
     db_text(&params, ticket);
-    status = db_count(db, sql, &params, &count);
-    *yes = status == ST_OK && count > 0;
-    return status;
+    TRY(db_count(db, sql, &params, &count));
+    *yes = count > 0;
+    return ST_OK;
 }
 
 static const char use_sql[] =
