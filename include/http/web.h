@@ -58,6 +58,12 @@ struct web_response {
     char error[WEB_ERROR_MAX]; /* why the call failed */
 };
 
+/* Releases the body. One that may hold secrets needs buf_wipe instead. */
+UNUSED static inline void web_response_release(struct web_response *response)
+{
+    buf_release(&response->body);
+}
+
 /* Returns NULL without memory. Loads nothing yet. */
 struct web *web_new(void) MUST_CHECK;
 /* Likewise, but connects to an address of this machine, whatever host a URL names, and so without a

@@ -115,7 +115,7 @@ static void record_failure(struct base_url_result *result)
 
 static void test_url(const struct conf_endpoint *e, const char *url, struct base_url_result *result)
 {
-    struct web_response response;
+    SCOPED(web_response) response = {0};
     const bool responds = rule_check_post_within(TIMEOUT_MS, url, e, "", &response) == ST_OK;
     const enum status own = responds ? own_response_error(&response) : ST_OK;
 
@@ -131,7 +131,6 @@ static void test_url(const struct conf_endpoint *e, const char *url, struct base
         describe_failure(&response, own, result);
         record_failure(result);
     }
-    buf_release(&response.body);
 }
 
 /* For an operator. */

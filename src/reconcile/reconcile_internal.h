@@ -76,12 +76,6 @@ bool reconcile_is_api_host(const struct reconcile *r, const char *url) MUST_CHEC
 enum status reconcile_request(struct reconcile *r, const char *url, const char *headers,
                               const char *body, struct web_response *response) MUST_CHECK;
 
-/* For SCOPED. A response that may hold secrets needs buf_wipe instead. */
-UNUSED static inline void web_response_release(struct web_response *response)
-{
-    buf_release(&response->body);
-}
-
 /* Adds a text to a set, which starts as NULL and ends with json_object_put. ST_NOMEM. */
 enum status reconcile_set_add(struct json_object **set, const char *text, bool *added) MUST_CHECK;
 /* Adds a cursor or URL to such a set. ST_REFUSED: the page was visited before. */

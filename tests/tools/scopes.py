@@ -38,7 +38,7 @@ def mistakes(body: str) -> list[tuple[int, str]]:
     if len(carried) > 1:
         found.append((carried[1].start(), "return a failure at once with TRY, instead of testing the status before each step"))
     transaction = TRANSACTION.search(body)
-    if transaction and re.search(r"\bTRY\(", transaction[1]):
+    if transaction and re.search(r"\bTRY\([^;]*;", transaction[1]):
         found.append((transaction.start(), "TRY would leave this transaction open: give its statements a function of their own"))
     return found
 

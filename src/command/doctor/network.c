@@ -54,7 +54,7 @@ static void check_sink(struct doctor *d, struct web *web, const struct conf_sink
                                   .response_max = SINK_RESPONSE_MAX,
                                   .authorities = sink->authorities};
     const char *failing = findings_failing(&d->health.findings, sink->name);
-    struct web_response response;
+    SCOPED(web_response) response = {0};
 
     if (web_call(web, &call, &response) == ST_OK)
         doctor_report(d, failing != NULL ? DOCTOR_NOTE : DOCTOR_OK, sink->name,
@@ -62,7 +62,6 @@ static void check_sink(struct doctor *d, struct web *web, const struct conf_sink
                       failing != NULL ? failing : "");
     else
         report_unreachable(d, sink, &response);
-    buf_release(&response.body);
 }
 
 void doctor_sinks(struct doctor *d, const struct conf *conf)
@@ -112,7 +111,7 @@ static void report_response(struct doctor *d, struct web_response *response, enu
  */
 static bool hookonce_responds(struct doctor *d, const struct conf_endpoint *e, const char *url)
 {
-    struct web_response response;
+    SCOPED(web_response) response = {0};
     enum status status = rule_check_post(url, NULL, "", &response);
     const char *foreign = server_error_of_check(&response);
     bool responds = status == ST_OK && foreign == NULL;
@@ -127,7 +126,6 @@ static bool hookonce_responds(struct doctor *d, const struct conf_endpoint *e, c
                       response.code);
     else if (!responds)
         report_response(d, &response, status, foreign, "", 0);
-    buf_release(&response.body);
     return responds;
 }
 
@@ -135,7 +133,7 @@ static bool hookonce_responds(struct doctor *d, const struct conf_endpoint *e, c
 static void post_test_event(struct doctor *d, const struct conf_endpoint *e, const char *url)
 {
     struct scheme_policy policy = e->policy; /* points into the configuration */
-    struct web_response response = {.error = "out of memory"};
+    SCOPED(web_response) response = {.error = "out of memory"};
     SCOPED(json_object) *event = NULL;
     SCOPED(web) *web = web_new();
     char id[64], line[EXCERPT_MAX] = "";
@@ -154,7 +152,6 @@ static void post_test_event(struct doctor *d, const struct conf_endpoint *e, con
     }
     report_response(d, &response, status, server_error_explain(&response, PECULIAR_NOTHING), line,
                     clock_ms() - began);
-    buf_release(&response.body);
 }
 
 static void test_endpoint(struct doctor *d, const struct conf_endpoint *e, const char *url)

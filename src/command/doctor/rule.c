@@ -12,14 +12,13 @@
 static bool is_caught(struct doctor *d, const struct conf_sink *forward, const struct rule_way *way,
                       const char *header)
 {
-    struct web_response response;
+    SCOPED(web_response) response = {0};
     bool caught = false;
 
     if (rule_check_post_by(way, forward->forwarded, header, &response) == ST_OK)
         caught = own_response_error(&response) != ST_OK || response.front[0] != '\0';
     else
         doctor_report(d, DOCTOR_FAILED, "rule", "cannot be checked: %s", response.error);
-    buf_release(&response.body);
     return caught;
 }
 

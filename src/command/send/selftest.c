@@ -111,7 +111,7 @@ static enum peculiarity peculiarity_of(const struct trial *t, const struct test 
 
 static void selftest_post(struct trial *t, const struct test *test)
 {
-    struct web_response response = {.error = "out of memory"};
+    SCOPED(web_response) response = {.error = "out of memory"};
     SCOPED(json_object) *event = NULL;
     char id[64], line[EXCERPT_MAX];
     struct scheme_signing signing = {.policy = t->policy,
@@ -138,7 +138,6 @@ static void selftest_post(struct trial *t, const struct test *test)
         snprintf(t->got, sizeof(t->got), "%d %s", response.code, line);
     else
         snprintf(t->got, sizeof(t->got), "%s", response.error);
-    buf_release(&response.body);
 }
 
 static bool has_outcome(const struct trial *t, const char *outcome)
@@ -309,13 +308,12 @@ static void explain_foreign(const struct signer *signer, const char *url, int co
  * first show that hookonce responds. */
 static enum status require_hookonce(struct trial *t, const struct signer *signer, bool json)
 {
-    struct web_response response;
+    SCOPED(web_response) response = {0};
     const int64_t began = clock_ms();
     enum status status = rule_check_post(t->url, NULL, "", &response);
     const char *foreign = status == ST_OK ? server_error_of_check(&response) : NULL;
     const enum status error = own_response_error(&response);
 
-    buf_release(&response.body);
     if (status != ST_OK)
         return cmd_fail(ST_REFUSED, "%s: %s", t->url, response.error);
     if (foreign == NULL)
