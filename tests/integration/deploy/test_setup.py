@@ -145,6 +145,16 @@ class Setup(hook.Case):
         self.assertIn("--start needs the configuration /etc/hookonce.conf", self.setup("--secret", "env:SECRET", "--start", code=2))
         self.assertEqual(os.listdir(self.dir), [])
 
+    def test_overlong_secret(self):
+        """A variable that is too long is not called empty, and neither creates an endpoint nor replaces a secret."""
+        self.env["LONG"] = "whsec_" + "a" * 5000
+        self.assertIn("at most 4096 bytes", self.setup("--secret", "env:LONG", code=3))
+        self.assertEqual(os.listdir(self.dir), [])
+        self.setup("--secret", "env:SECRET")
+        before = self.files()
+        self.assertIn("the new one is longer than 4096 bytes", self.setup("--secret", "env:LONG", code=3))
+        self.assertEqual(self.files(), before)
+
     def test_forward_question(self):
         keyboard, terminal = pty.openpty()
         for fd in (keyboard, terminal):
