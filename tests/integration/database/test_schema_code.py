@@ -71,6 +71,16 @@ class Script(Case):
         db.sql("DROP VIEW report; REVOKE ALL ON FUNCTION hookonce_once FROM " + role)
         self.assertEqual(db.sql(CODE), self.db.sql(CODE))
 
+    def test_names_a_view_that_it_cannot_replace(self):
+        db = releases.database(self, 50)
+        db.sql(OLD_VIEW.replace(" FROM ", ", note AS app_note FROM "))
+        done = run(hook.OPERATOR, "migrate", "--database", db.url)
+        self.assertIn("the view hookonce_reviews has edited columns: drop it", done.stderr)
+        self.assertEqual(db.sql("SELECT max(version) FROM hookonce_versions"), [("50",)])
+        db.sql("DROP VIEW hookonce_reviews")
+        self.migrate(db)
+        self.assertEqual(db.sql(CODE), self.db.sql(CODE))
+
     def test_refuses_an_older_schema(self):
         self.assertIn("Apply the missing migrations first", by_hand(releases.database(self, 50), releases.CODE).stderr)
 
