@@ -44,6 +44,18 @@ class Waiting(Forward):
         self.assertEqual(self.sent()[:4], ["busy1", "other", "busy2", "busy3"])
         self.assertGreaterEqual(self.longest_wait(), HOUR)
 
+    def test_heir_of_a_failed_forward_waits_behind_an_earlier_event(self):
+        self.forward("concurrency = 1", "order = body:thing", "latest = on")
+        self.app.answer = lambda request: 500 if request.headers["Hookonce-Event-Id"] == "busy1" else 200
+        self.deliver(event("busy1", thing="b", created=1700000001))
+        self.cli("dispatch", "--drain")
+        simulated_time.age(self.db, HOUR)
+        self.deliver(event("other", thing="o", created=1700000002))
+        self.db.place()
+        self.deliver(event("busy2", thing="b", created=1700000003))
+
+        self.assertEqual(self.sent(), ["other", "busy2"])
+
     def test_delivery_that_is_returned_keeps_its_place(self):
         """Two processes compete for the rate's permits, and the loser returns what it has claimed."""
         self.forward("concurrency = 1", "rate = 20/s")
