@@ -4,6 +4,7 @@ import tempfile
 
 import hook
 from receiver import Receiver
+from scheme_case import mac
 
 OWN_HEADERS = "hookonce-", "fencing-token", "idempotency-key"
 TOKEN = "0b7d41c9e2a85f36d1c40b7d41c9e2a8"
@@ -73,6 +74,14 @@ class RouteUrl(hook.Case):
         self.receive_without_id()
         self.check_return(1)
         self.assertRegex(self.rule_lines(), "failed: forwards return.*\nfailed: a buyer's POST.*\nfailed: .*id = delivery")
+
+    def test_an_element_of_a_list_does_not_loop(self):
+        self.skipped = set()
+        self.write_conf("[endpoint billing]", "path = " + hook.PATH, "provider = hmac", "signature = header:X-Sign", "secret = " + TOKEN,
+                        "each = body", "type = is:paid", "id = delivery", self.forward)
+        body = b'[{"n": 1}, {"n": 2}]'
+        self.assertAnswer(self.cgi(body, headers={"X-Sign": mac(TOKEN, body).hex()}), 200)
+        self.check_return(2)
 
     @hook.long
     def test_a_loop_without_any_header_stops(self):

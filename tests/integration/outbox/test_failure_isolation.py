@@ -47,6 +47,17 @@ class Isolation(Case):
         self.drain()
         self.assertEqual((self.published(), self.db.count(hook.MESSAGES, "attempts = 1"), self.db.count("hookonce_sinks", HELD)), (1, 11, 0))
 
+    @hook.long
+    def test_a_pause_holds_the_messages_that_are_claimed_in_advance(self):
+        """Only the request in the other slot may still arrive. The other messages lose no attempt."""
+        r = self.receiver(lambda request: 200 if r.requests.index(request) < 20 else (429, {"Retry-After": "3000"}, b""))
+        self.configure(crm=self.http(r, "concurrency = 2"))
+        self.fill("'good'", 100)
+        self.drain()
+        self.assertIn(len(r.requests), (21, 22))
+        self.assertEqual((self.published(), self.db.count("hookonce_queue", "state = 'sending'")), (20, 0))
+        self.assertLessEqual(self.db.count("hookonce_queue", "attempts > 0"), 2)
+
     @hook.slow
     def test_untried_messages_go_before_retries(self):
         r = self.hangs_on_bad()
@@ -166,6 +177,25 @@ class Rate(Case):
         self.db.sql("UPDATE hookonce_rates SET next_at = now()")
         self.drain()
         self.assertEqual(len(r.requests), 2)
+
+    def assert_returned(self, trigger, action, code):
+        """A message that is claimed but gets no permit is not sent, and loses no attempt."""
+        r = self.receiver()
+        self.configure(crm=self.http(r, "rate = 1/min"))
+        self.fill("'good'")
+        self.db.sql("CREATE FUNCTION meddle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN %s; RETURN NULL; END $$;"
+                    "CREATE TRIGGER meddle AFTER UPDATE ON %s EXECUTE FUNCTION meddle()" % (action, trigger))
+        self.drain("--max-time", "5s", code=code)
+        self.assertEqual((r.requests, self.db.sql("SELECT attempts, state, last_error FROM hookonce_queue")), ([], [("0", "pending", "")]))
+        self.db.sql("DROP FUNCTION meddle CASCADE; UPDATE hookonce_rates SET next_at = now()")
+        self.drain()
+        self.assertEqual((len(r.requests), self.published()), (1, 1))
+
+    def test_another_dispatcher_takes_the_permit_during_the_claim(self):
+        self.assert_returned("hookonce_queue FOR EACH ROW WHEN (NEW.state = 'sending')", "UPDATE hookonce_rates SET next_at = now() + '1 min'", 0)
+
+    def test_the_permit_cannot_be_taken(self):
+        self.assert_returned("hookonce_rates FOR EACH ROW WHEN (NEW.next_at > clock_timestamp() + '30 s')", "RAISE 'no permit'", 4)
 
     @hook.slow
     def test_without_the_table(self):

@@ -160,6 +160,16 @@ class Turns(Dispatch):
         self.drain()
         self.assertEqual((self.order[:2], self.published()), (["bad", "a"], 2))
 
+    def test_failed_retry_is_recorded_even_if_it_cannot_yield(self):
+        self.hold_retries()
+        self.backlog(["bad"], "concurrency = 1")
+        self.gate.set()
+        self.drain()
+        self.db.sql("ALTER TABLE hookonce_sinks ADD CONSTRAINT picky CHECK (retries_yield_until IS NULL)")
+        self.again()
+        self.assertRegex(self.drain()[1], "cannot put new events before the retries of crm: .*picky")
+        self.assertEqual(self.db.sql("SELECT attempts, state, last_error FROM hookonce_queue"), [("2", "retrying", "HTTP 500")])
+
     def test_other_limits_count_one_process(self):
         self.backlog("abcd", "concurrency = 2")
         self.start("--jobs", "2", "--drain")

@@ -44,6 +44,13 @@ class GitHub(copies.Case):
         self.endpoint("id = for push use body:after")
         self.expect("accepted", github("d1", 402))
 
+    def test_an_own_id_finds_a_receipt_that_was_stored_without_its_installation(self):
+        self.expect("accepted", github("d1", 301))
+        self.db.sql("UPDATE webhook_inbox SET event_id = 'd1'")
+        self.endpoint("id = body:action")
+        self.expect("duplicate", github("d1", 301))
+        self.assertEqual(self.ids(), ["d1"])
+
     def test_an_unusable_installation_is_left_out(self):
         for n, installation in enumerate(("a\nb", "x" * 300, {"a": 1}, True)):
             self.expect("accepted", github("d%d" % n, installation))

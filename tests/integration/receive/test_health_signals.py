@@ -10,6 +10,7 @@ import tempfile
 import time
 
 import hook
+import sns
 from dashboard_case import Program
 from receiver import Receiver
 
@@ -184,6 +185,16 @@ class Traffic(Signals):
         responder.stop()
         self.assertEqual(self.db.sql("SELECT endpoint, last_error FROM webhook_answers ORDER BY 1"), [("", "/probe"), ("billing", "/typo")])
         self.assertEqual(self.db.count("webhook_inbox"), 0)
+
+    def test_a_misrouted_request_fetches_no_key(self):
+        """Anybody can send one, so it must not make hookonce call another host."""
+        aws = Receiver(lambda call: (200, {}, sns.certificate()))
+        self.addCleanup(aws.close)
+        self.write_conf(sns.section(aws.url))
+        variables, body = sns.request(sns.message(aws.url))
+        for path, status, calls in ("/typo", 404, 0), ("/webhooks/sns", 200, 1):
+            self.assertAnswer(hook.cgi(self.env, hook.variables(body, path=path, **variables), body), status)
+            self.assertEqual(len(aws.requests), calls)
 
     def test_misrouted_without_an_event(self):
         """A signature names the endpoint even if the body is unreadable. A large body is not verified, because anybody can send one."""

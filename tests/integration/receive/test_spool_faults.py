@@ -3,10 +3,17 @@ import fcntl
 import os
 import pathlib
 import re
+import shutil
+import subprocess
 import time
 
 import hook
+import process_tree
+from replaced_calls import NO_DIGEST, needs_plain_allocator, replace
 from spool_case import Case, NOWHERE, push
+
+NO_LARGE_BUFFER = """void *__libc_realloc(void *old, size_t size);
+void *realloc(void *old, size_t size) { return size > 500000 ? NULL : __libc_realloc(old, size); }"""
 
 
 class Faults(Case):
@@ -108,6 +115,29 @@ class Replay(Faults):
         self.drain_queue()
         self.assertEqual((self.effects(), self.files("retry")), (["good", "unreadable"], []))
 
+    def assert_tried_again(self, **fault):
+        """The only file is not taken for a corrupt one."""
+        self.configure()
+        self.drain_queue(**fault)
+        self.assertEqual((self.effects(), len(self.files("retry")), self.files("bad")), ([], 1, []))
+        self.drain_queue()
+        self.assertEqual((self.effects(), self.files("retry")), (["g1"], []))
+
+    @hook.needs_strace
+    def test_a_file_that_cannot_be_examined_is_tried_again(self):
+        self.fill("g1")
+        self.assert_tried_again(wrap=self.strace("/stat:error=EIO", self.files()[0]))
+
+    @needs_plain_allocator
+    def test_no_memory_for_a_file(self):
+        self.send(push("g1", b'{"a": "%s"}' % (b"x" * 600000)))
+        self.assert_tried_again(**replace(self, NO_LARGE_BUFFER))
+
+    @needs_plain_allocator
+    def test_no_memory_for_the_checksum(self):
+        self.fill("g1")
+        self.assert_tried_again(**replace(self, NO_DIGEST))
+
     @hook.needs_strace
     def test_a_file_that_cannot_be_removed_is_applied_once(self):
         self.fill("g1")
@@ -121,7 +151,8 @@ class Replay(Faults):
     def test_a_directory_that_cannot_be_listed_is_reported(self):
         self.fill("g1")
         self.configure()
-        self.assertIn("cannot replay: cannot list the directory", self.drain_queue(wrap=self.strace("getdents64:error=EIO", "new")).stderr)
+        for fault in "getdents64:error=EIO", "/^fcntl:error=EIO":  # in readdir, and in fdopendir
+            self.assertIn("cannot replay: cannot list the directory", self.drain_queue(wrap=self.strace(fault, "new")).stderr)
         self.drain_queue()
         self.assertEqual(self.effects(), ["g1"])
 
@@ -159,6 +190,53 @@ class Replay(Faults):
                 self.assertEqual((len(self.files("retry")), self.files("bad")), (1, []))
                 self.drain()
         self.assertEqual(self.effects(), ["key", "section"])
+
+    def test_an_endpoint_that_is_added_during_a_replay(self):
+        """A process with the former configuration must not take the endpoint for a removed one. The lock holds its replay back."""
+        self.fill("g1")
+        self.configure(stripe="")
+        lock = os.open(self.spool, os.O_RDONLY)
+        self.addCleanup(os.close, lock)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with subprocess.Popen([hook.OPERATOR, "worker", "--drain"], env=self.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as drain:
+            hook.wait_for(lambda: drain.poll() is not None or
+                          any(process_tree.link(drain.pid, "fd/%d" % fd) == self.spool + "/new" for fd in range(32)))
+            self.configure()
+            fcntl.flock(lock, fcntl.LOCK_UN)
+        self.assertEqual(self.files("bad"), [])
+        self.drain()
+        self.assertEqual(self.effects(), ["g1"])
+
+    def reported(self):
+        return self.db.count("webhook_responders", "spool_files + spool_bad > 0")
+
+    def test_the_report_ends_when_a_bad_file_is_deleted(self):
+        self.fill("g1")
+        self.drain(stripe="")
+        self.assertEqual(self.reported(), 1)
+        os.remove(self.files("bad")[0])
+        self.drain()
+        self.assertEqual(self.reported(), 0)
+
+    def test_a_former_name_is_kept_until_its_report_is_emptied(self):
+        self.fill("g1")
+        self.drain(stripe="")
+        os.remove(self.files("bad")[0])
+        self.spool = shutil.move(self.spool, self.spool + "-moved")
+        self.db.sql("ALTER TABLE webhook_responders ADD CONSTRAINT picky CHECK (spool_bad > 0) NOT VALID")
+        self.drain()
+        self.assertEqual(self.reported(), 1)
+        self.db.sql("ALTER TABLE webhook_responders DROP CONSTRAINT picky")
+        self.drain()
+        self.assertEqual(self.reported(), 0)
+
+    @hook.slow
+    def test_a_slow_login_succeeds_eventually(self):
+        """An idle responder usually waits only a second for its session."""
+        self.fill("g1")
+        self.configure(self.db.url + " options='-c post_auth_delay=2'")
+        self.responder()
+        hook.wait_for(lambda: self.effects() == ["g1"], 120)
 
     def test_a_full_database_is_named(self):
         self.fill("g1")

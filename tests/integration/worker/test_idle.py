@@ -57,6 +57,29 @@ class Idle(dispatch_case.Dispatch):
         body = hook.paid("evt_1")
         self.assertAnswer(responder.request(hook.signed(body), body), 200)
 
+    def test_no_sleep_lasts_beyond_the_interval(self):
+        """The heartbeat before a sleep lasts 30 seconds longer than the sleep, which would otherwise take 8 or more."""
+        self.configure("idle_poll = 3s")
+        self.start(command="worker")
+        self.wait_until_asleep("webhook_workers", 1)
+        self.assertEqual(self.db.count("webhook_workers", "alive_until > seen_at + interval '34 s'"), 0)
+        add_receipts(self.db, 1, "a.b")
+        hook.wait_for(lambda: processed(self.db) == 1, hook.PATIENCE)
+
+    def test_a_very_short_interval_keeps_the_session(self):
+        """A process would first sleep after two seconds."""
+        self.configure("idle_poll = 10ms")
+        self.start(command="worker")
+        hook.wait_for(lambda: self.db.count("pg_stat_activity", OURS + " AND query_start > backend_start + interval '3 s'"), 30)
+
+    def test_stops_while_the_database_is_unavailable(self):
+        self.configure("idle_poll = 1h")
+        worker = self.start(command="worker")
+        self.wait_until_asleep("webhook_workers", 1)
+        hook.server_session(self.db.server).run("ALTER DATABASE %s ALLOW_CONNECTIONS false" % self.db.name)
+        worker.terminate()
+        self.assertEqual(worker.wait(hook.PATIENCE), 0)
+
     def test_interval_is_limited(self):
         self.configure()
         worker = self.start("--idle-poll", "2d", command="worker")

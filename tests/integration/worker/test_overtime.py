@@ -182,7 +182,13 @@ class Rule(Site):
         self.post(event(count - 1))
 
     def test_pending_handlers(self) -> None:
-        self.write_conf("drain = 1s", "healthz = on", hook.ENDPOINT)
+        self.assertHandlersRun()
+
+    def test_without_a_spool(self) -> None:
+        self.assertHandlersRun("spool = off")
+
+    def assertHandlersRun(self, *keys: str) -> None:
+        self.write_conf("drain = 1s", "healthz = on", *keys, hook.ENDPOINT)
         worker_case.fail_with(self.db, "PERFORM pg_sleep(0.3)")
         worker_case.add_receipts(self.db, 8)
         hook.cgi(self.env, hook.variables(method="GET", path="/healthz"))

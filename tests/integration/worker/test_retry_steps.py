@@ -2,6 +2,7 @@
 import json
 import pathlib
 import re
+import subprocess
 
 import app_stores
 import hook
@@ -100,6 +101,47 @@ class Mollie(Retries):
         self.assertParked("cannot fetch its object: .*ABSENT_KEY")
         self.retry()
         self.assertApplied("paid")
+
+    def test_the_configuration_is_unreadable_when_the_key_is_needed(self):
+        """A daemon keeps no keys, so it reads the file again."""
+        self.post("parked")
+        self.correct_key()
+        worker = subprocess.Popen([hook.OPERATOR, "worker"], env=self.env, stderr=subprocess.DEVNULL)
+        self.addCleanup(worker.wait, hook.PATIENCE)
+        self.addCleanup(worker.terminate)
+        hook.wait_for(lambda: self.db.count("webhook_workers"))
+        pathlib.Path(self.conf).unlink()
+        self.hookonce("retry", "--yes", "--database", self.db.url, HOOKONCE_CONF="")
+        hook.wait_for(lambda: self.db.count("webhook_inbox", "last_error ~ 'cannot fetch its object: .*hookonce.conf'"))
+        self.write_conf(self.api.section)
+        self.assertParked("No such file")
+        self.cli("retry", "--yes")
+        hook.wait_for(lambda: self.db.count("seen"))
+        self.assertApplied("paid")
+
+    def test_a_tenants_retry_uses_its_own_key(self):
+        def put(name, text):
+            path = pathlib.Path(self.dir, name)
+            path.touch(0o600)
+            path.write_text(text)
+
+        self.db.sql("CREATE FUNCTION see(event jsonb, receipt jsonb) RETURNS void LANGUAGE sql AS 'INSERT INTO seen VALUES (event)';"
+                    "UPDATE webhook_handlers SET handler = 'see(jsonb,jsonb)'")
+        for tenant, key in ("a", "test_ofAnotherTenant"), ("b", mollie.KEY):
+            put(tenant + ".secret", mollie.SECRET)
+            put(tenant + ".key", key)
+        self.write_conf("[endpoint shops]", "path = /webhooks/{tenant}", "provider = mollie-classic", "api = " + self.api.url,
+                        "secret = file:%s/{tenant}.secret" % self.dir, "api_key = file:%s/{tenant}.key" % self.dir)
+        variables, form = mollie.request("tr_1")
+        self.assertAnswer(hook.cgi(self.env, hook.variables(form, path="/webhooks/b", **variables), form), 200, "parked")
+        self.correct_key()
+        pathlib.Path(self.dir, "b.secret").unlink()
+        self.retry()
+        self.assertParked("no longer configured")
+        put("b.secret", mollie.SECRET)
+        self.retry()
+        self.assertApplied("paid")
+        self.assertEqual([call.headers["Authorization"] for call in self.api.requests], ["Bearer " + mollie.KEY] * 2)
 
     @hook.slow
     def test_id_is_posted_before_the_retry(self):
@@ -311,6 +353,21 @@ class Confirmation(Retries):
         self.write_conf(sns.section(aws.url).replace(":mail", ":other"))
         self.retry()
         self.assertEqual(responses, [200])
+        self.write_conf(sns.section(aws.url))
+        self.retry()
+        self.assertEqual((responses, self.db.one("SELECT outcome FROM webhook_inbox")), ([], "ignored"))
+
+    def test_the_step_is_remembered_while_the_endpoint_is_missing(self):
+        responses = [500, 200]
+        aws = receiver.Receiver(lambda call: (200, {}, sns.certificate()) if call.path == sns.CERT_PATH else responses.pop(0))
+        self.addCleanup(aws.close)
+        self.write_conf(sns.section(aws.url))
+        variables, body = sns.request(sns.message(aws.url, Type="SubscriptionConfirmation", Token="t", SubscribeURL=aws.url + "/?Token=t"))
+        self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/webhooks/sns", **variables), body), 200, "parked")
+        self.write_conf(hook.ENDPOINT)
+        self.cli("retry", "--yes")
+        self.assertIn("endpoint sns: cannot call the provider: its endpoint is no longer configured", self.drain_queue().stderr)
+        self.assertParked("confirmation failed")
         self.write_conf(sns.section(aws.url))
         self.retry()
         self.assertEqual((responses, self.db.one("SELECT outcome FROM webhook_inbox")), ([], "ignored"))

@@ -2,7 +2,11 @@
 import contextlib
 import itertools
 import json
+import os
+import pathlib
+import re
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -113,6 +117,27 @@ class Senders(Forward):
         directory_case.write(self.conf, text)
         self.drain_queue()
         self.assertEqual(self.woken(), ["messages"])
+
+
+class Turn(Forward):
+    def test_another_process_steps_in(self):
+        """Only the process that has the turn polls. While that one is stopped, only a wake-up can bring the other to work."""
+        self.db.sql(BIND)
+        self.forward(endpoint=ASYNC)
+        worker = subprocess.Popen([hook.OPERATOR, "worker", "--jobs", "2"], env=self.env, stderr=subprocess.DEVNULL)
+        self.addCleanup(worker.wait, hook.PATIENCE)
+        self.addCleanup(worker.terminate)
+        hook.wait_for(lambda: is_bound(name_of(self.db, "receipts")), hook.PATIENCE)
+
+        def holders():
+            children = pathlib.Path("/proc/{0}/task/{0}/children".format(worker.pid)).read_text().split()
+            return [int(pid) for pid in re.findall(r"FLOCK +\w+ +WRITE (\d+)", pathlib.Path("/proc/locks").read_text()) if pid in children]
+
+        for pid in hook.wait_for(holders):
+            self.addCleanup(os.kill, pid, signal.SIGCONT)
+            os.kill(pid, signal.SIGSTOP)
+        self.deliver(event("evt_1"), "accepted")
+        hook.wait_for(lambda: self.db.count("webhook_inbox", "processed_at IS NOT NULL"), 30)
 
 
 @hook.slow

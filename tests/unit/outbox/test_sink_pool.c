@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { LONG_MS = 120000 };
@@ -349,13 +350,13 @@ Test(sink_pool, forward_command)
     cr_expect_str_eq(result.error, "exit status 1: 61 00 ff evt_1 $(echo push) unset");
 }
 
-/* Starts a command and returns the pid of its background job. */
-static pid_t start_job(void)
+/* Starts a command and returns the pid that it writes to the file. */
+static pid_t start_and_read_pid(const char *command)
 {
     FILE *f = fopen(file, "r");
     char line[32];
 
-    exec.command = "sleep 100 & echo $! >$HOOKONCE_AGGREGATE_ID; wait";
+    exec.command = command;
     start(&exec, 0);
     while (fgets(line, sizeof(line), f) == NULL) {
         clearerr(f);
@@ -367,11 +368,23 @@ static pid_t start_job(void)
 
 Test(sink_pool, free_kills_the_process_group)
 {
-    pid_t job = start_job();
+    pid_t job = start_and_read_pid("sleep 100 & echo $! >$HOOKONCE_AGGREGATE_ID; wait");
 
     sink_pool_free(pool);
     pool = NULL;
     cr_expect_eq(kill(job, 0), -1);
+}
+
+/* A stopped watchdog cannot end its command, and must not keep the dispatcher from exiting. */
+Test(sink_pool, free_kills_a_stopped_watchdog)
+{
+    pid_t watchdog = start_and_read_pid("echo $PPID >$HOOKONCE_AGGREGATE_ID; exec sleep 100");
+
+    cr_assert_gt(watchdog, 1);
+    cr_assert_eq(kill(watchdog, SIGSTOP), 0);
+    sink_pool_free(pool);
+    pool = NULL;
+    cr_expect_eq(kill(watchdog, 0), -1);
 }
 
 Test(sink_pool, command_ends_with_its_lease)
@@ -381,6 +394,19 @@ Test(sink_pool, command_ends_with_its_lease)
     start(&exec, 0);
     finish(0);
     cr_expect_str_eq(result.error, "killed because its lease was not renewed in time");
+}
+
+/* Another dispatcher may have the message by now. */
+Test(sink_pool, command_does_not_start_after_its_lease)
+{
+    struct stat st;
+
+    exec.command = "echo ran >$HOOKONCE_AGGREGATE_ID";
+    message.lease_until = clock_ms();
+    start(&exec, 0);
+    finish(0);
+    cr_expect_str_eq(result.error, "killed because its lease was not renewed in time");
+    cr_expect(stat(file, &st) == 0 && st.st_size == 0);
 }
 
 Test(sink_pool, renewal_keeps_the_command_running)
