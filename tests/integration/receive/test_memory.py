@@ -94,6 +94,7 @@ class Requests(copies.Case):
         self.endpoint("spool = off")
         statuses = [answer.status for answer in self.without_each_text(lambda n: copies.shopify("w%d" % n, id=n))]
         self.assertIn(500, statuses)
+        self.assertLessEqual(set(statuses), {None, 200, 500, 503}, "a valid request must not be called invalid")
         self.assertLessEqual({"w%d" % n for n, status in enumerate(statuses, 1) if status == 200}, set(self.ids()))
         forwards = self.dispatch()
         self.assertCountEqual([request.headers["Hookonce-Event-Id"] for request in forwards], self.ids())
