@@ -356,7 +356,8 @@ static enum status test_url(const struct command *c, struct signer *signer)
         return ST_OK;
     if (signer->policy.url == NULL)
         signer->policy.url = trial.url; /* some providers sign the URL */
-    trial.web = web = web_new();
+    web = web_new();
+    trial.web = web;
     snprintf(trial.run, sizeof(trial.run), "selftest_%" PRId64 "_%d", clock_wall(), getpid());
     return run_tests(&trial, c->json);
 }
