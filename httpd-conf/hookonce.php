@@ -1,7 +1,7 @@
 <?php
 // For hosts with PHP but no CGI: runs hookonce's programs once per request. Put this file in the
 // document root. It finds the programs in ../bin, in cgi-bin, where the archive has them, or in ../cgi-bin.
-// Apache also needs the lines under "Hosts without cgi-bin" in hookonce/guides/deploy/archive.md.
+// Apache also needs the lines under "Hosts without cgi-bin" in hookonce/guides/start/shared-hosting.md.
 // The webhook URL is https://example.com/hookonce.php/webhooks/stripe
 // The dashboard is   https://example.com/hookonce.php/dashboard/
 

@@ -254,7 +254,7 @@ class PhpAlone(Installation, unittest.TestCase):
             "AddHandler php .php", "Options +ExecCGI\nAddHandler fcgid-script .php\nFcgidWrapper /home/me/php/run .php")
         self.shell("mkdir php; cp hookonce/hookonce.php public_html")
         self.host.write("home/me/php/run", "#!/bin/sh\nexec /usr/bin/php-cgi8.4\n", mode=0o755)
-        lines, = guides.blocks("archive", "Hosts without cgi-bin")
+        lines, = guides.blocks("shared-hosting", "Hosts without cgi-bin")
         self.host.write("home/me/public_html/.htaccess", lines + "LimitRequestBody 20000\n")  # the site's own limit
 
     def check_server(self):

@@ -65,13 +65,13 @@ class Cpanel(unittest.TestCase):
         """Takes the endpoint and the rule from the guide."""
         self.port = self.host.serve()
         self.site = "http://localhost:%d" % self.port
-        section = guides.blocks("keep-url", "Add the endpoint")[0].replace("whsec_...", hook.SECRET).replace("https://example.org", self.site)
+        section = guides.blocks("shops", "Add the endpoint")[0].replace("whsec_...", hook.SECRET).replace("https://example.org", self.site)
         self.host.write("home/me/.hookonce.conf", self.host.read("home/me/.hookonce.conf").partition("[endpoint billing]")[0] + section)
         self.host.run("sh", "-c", "cd && sh hookonce/cron")
         self.write_rule(offer)
 
     def write_rule(self, offer: str) -> None:
-        rule, = guides.blocks("keep-url", "Add the front and the rule")
+        rule, = guides.blocks("shops", "Add the front and the rule")
         self.host.write(DOCUMENTS + ".htaccess", rule.replace("example\\.org", "localhost").replace("ENDPOINT:/hookonce/shop", "ENDPOINT:" + offer))
 
     def pay(self, event: str, path: str = ROUTE) -> int:

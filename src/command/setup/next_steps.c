@@ -179,7 +179,7 @@ static void print_replace_advice(const char *provider)
            "   %s\n"
            "   Otherwise, if %s already calls your route, replace that URL instead of\n"
            "   adding a second one, and keep its secret. With both, each event is applied twice.\n",
-           installed_guide("start/keep-url.md", guide), provider);
+           installed_guide("start/shops.md", guide), provider);
 }
 
 /* Without a forward, the events would never get to the route whose URL was replaced. */

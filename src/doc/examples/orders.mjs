@@ -1,4 +1,4 @@
-// Records each forwarded Stripe checkout exactly once; see ../forward-reference.md.
+// Records each forwarded Stripe checkout exactly once; see ../forwarding.md.
 // Set STRIPE_WEBHOOK_SECRET and PGDATABASE, then: npm install pg && node orders.mjs 3000
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { createServer } from "node:http";

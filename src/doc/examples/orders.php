@@ -1,6 +1,6 @@
 <?php
 
-// Records each forwarded Stripe checkout exactly once; see ../forward-reference.md.
+// Records each forwarded Stripe checkout exactly once; see ../forwarding.md.
 // Set STRIPE_WEBHOOK_SECRET and PGDATABASE, then: php -S 127.0.0.1:3000 orders.php
 
 declare(strict_types=1);

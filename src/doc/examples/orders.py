@@ -1,4 +1,4 @@
-"""A one-file Django project that records each forwarded Stripe checkout exactly once; see ../forward-reference.md.
+"""A one-file Django project that records each forwarded Stripe checkout exactly once; see ../forwarding.md.
 
 Set STRIPE_WEBHOOK_SECRET and PGDATABASE, then: python3 orders.py runserver 3000
 """

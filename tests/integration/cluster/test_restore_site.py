@@ -60,7 +60,7 @@ class RestoreSite(unittest.TestCase):
         """Returns the guide's commands."""
         self.succeed("pg_dump -Fc -d shop -f shop.dump")
         self.assertEqual(self.deliver("evt_2"), "processed")
-        return guides.blocks("scaling", "Restore a site")[0]
+        return guides.blocks("backup", "Restore a site")[0]
 
     def assert_restored(self):
         sql("postgres", "postgres", "DROP DATABASE shop_old")

@@ -118,7 +118,7 @@ class Moves(releases.Old):
         url = self.db.url + " options='-c search_path=hooks,public'"
         self.configure(url)
         r = self.responder_of(releases.NEW, releases.NEW)
-        (commands,) = guides.blocks("backup", "Move to another schema")
+        (commands,) = guides.blocks("database", "Move to another schema")
         answers = self.send_meanwhile(r, lambda: self.run_told(commands, self.server))
         self.assertEqual([a for all in answers.values() for a in all if a.status != 200], [])
         names = ("SELECT relname FROM pg_class WHERE relnamespace = '%s'::regnamespace UNION ALL"
@@ -157,7 +157,7 @@ class Moves(releases.Old):
         between = pooler.Pooler(folder_of(self.server), 4, name="billing", more="admin_users = postgres\n")
         self.addCleanup(between.close)
         self.configure(between.url("billing"))
-        (commands,) = guides.blocks("backup", "Move to another server or PostgreSQL version")
+        (commands,) = guides.blocks("database", "Move to another server or PostgreSQL version")
         for word, own in (("port=6432", "host=%s port=6999" % between.dir), ("/etc/pgbouncer/pgbouncer.ini", between.dir + "/ini"),
                           ("db1", folder_of(self.server)), ("db2", folder_of(self.other)), ("hookonce migrate", hook.OPERATOR + " >/dev/null migrate")):
             commands = commands.replace(word, own)

@@ -137,6 +137,6 @@ class Guide(Shop):
         subprocess.run([hook.OPERATOR, "migrate", "--database", self.db.url + " schema=hooks"], check=True, capture_output=True)
         self.assertIn(b"permission denied", subprocess.run(["pg_dump", "-d", env["DATABASE_URL"]], capture_output=True).stderr)
         self.run_block("database", "Your application's backup", self.app)
-        self.run_block("forward-reference", "Use hookonce_once in a shared database", "postgres")
+        self.run_block("exactly-once", "Use hookonce_once in a shared database", "postgres")
         with self.assertRaisesRegex(AssertionError, "HK003"):
             hook.psql(env["DATABASE_URL"], "\\set VERBOSITY verbose\nBEGIN; SELECT hooks.hookonce_once('billing', 'evt_1')")

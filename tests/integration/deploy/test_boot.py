@@ -136,7 +136,7 @@ class Boot(unittest.TestCase):
     def choose_a_handler(self):
         with contextlib.closing(first_hour.Reader(self.host)) as reader:
             reader.section("handlers", first_hour.HANDLER)
-            self.host.run(guides.blocks("forwarding", "Forward to a route")[0])
+            self.host.run(guides.blocks("install", "Forward to a route")[0])
             reader.section("forward-reference", first_hour.SHARED_DATABASE)
         call = "SET ROLE shop; SELECT hooks.hookonce_once('billing', 'evt_1')"
         self.assertRegex(self.host.run('sudo -u postgres psql -v VERBOSITY=verbose billing -c BEGIN -c "%s"' % call, code=1), "HK003")
@@ -179,7 +179,7 @@ class Boot(unittest.TestCase):
 
     def check_forward_after_reboot(self, reader):
         """The shop is no service, so its reader starts it again."""
-        reader.terminal.type("cd ~/shop\n" + "".join(guides.blocks("servers", "Rehearse with the example shop")[0].splitlines(True)[-2:]))
+        reader.terminal.type("cd ~/shop\n" + "".join(guides.blocks("quickstart", "Rehearse with the example shop")[0].splitlines(True)[-2:]))
         self.host.run("sudo hookonce trigger --id evt_2 stripe checkout.session.completed")
         orders = "sqlite3 shop/shop.sqlite 'SELECT session_id FROM orders ORDER BY 1'"
         hook.wait_for(lambda: self.host.run(orders, code=None).split() == ["cs_evt_1", "cs_evt_2", "cs_evt_3"], 120, "the order")

@@ -58,7 +58,7 @@ class Prompts(hook.Case):
     def test_asks_about_a_forward_whatever_the_other_options(self):
         options = ("--provider", "stripe", "--path", "/pay", "--server", "none", "--database", None)
         seen = self.converse((FORWARD, "yes"), ("application's webhook URL", ROUTE), options=options)
-        self.assertRegex(seen, "(?s)https://YOUR.SITE/pay.*If a shop's plugin serves the route, keep.*keep-url.md.*Otherwise.*replace that URL")
+        self.assertRegex(seen, "(?s)https://YOUR.SITE/pay.*If a shop's plugin serves the route, keep.*shops.md.*Otherwise.*replace that URL")
         seen = self.converse((FORWARD, ""), options=options)
         self.assertIn("This endpoint has no forward", seen)
         self.assertNotIn("replace", seen)

@@ -90,14 +90,14 @@ class FirstDay(unittest.TestCase):
     def start_shop(self):
         """Returns its secret. The terminal stays in the source's directory."""
         self.type("make install")
-        self.reader.section("servers", "Rehearse with the example shop")
+        self.reader.section("quickstart", "Rehearse with the example shop")
         self.await_port(3000)
         return self.type("cat secret; cd ~/hookonce; make uninstall >/dev/null").strip()
 
     def restart_shop(self, secret):
         """The shop gets the secret as it got the first one."""
         self.type("cd ~/shop; kill $!; wait $! || true; echo %s >secret" % secret)
-        self.type("".join(guides.blocks("servers", "Rehearse with the example shop")[0].splitlines(True)[-2:]))
+        self.type("".join(guides.blocks("quickstart", "Rehearse with the example shop")[0].splitlines(True)[-2:]))
         self.await_port(3000)
 
     def follow_the_readme(self):
@@ -125,7 +125,7 @@ class FirstDay(unittest.TestCase):
             self.reader.follow(step)
             if "hookonce setup" in step.code:
                 let_responders_reload()
-        self.reader.section("forward-recipes", "Develop locally")
+        self.reader.section("quickstart", "Develop locally")
         self.type_quoted("troubleshooting", "The route responds with an error", r"sudo hookonce causes")
         hold = quoted("operations", "Operations", r"hookonce forward (pause|resume) NAME")
         printed = "".join(self.type("sudo " + command.replace("NAME", "billing")) for command in hold)
@@ -225,7 +225,7 @@ class FirstDay(unittest.TestCase):
         self.assertIn("hookonce.billing.old-1.secret", self.type(guides.blocks("install", "Set up an endpoint")[0]))
         self.type('test "$(sudo cat /etc/hookonce.billing.secret)" = "$(cat secret)"')
         let_responders_reload()
-        self.reader.section("servers", "Send the shop an event")
+        self.reader.section("quickstart", "Send the shop an event")
 
     def test_the_backup_of_an_application_that_shares_the_database(self):
         """setup warns exactly as long as the dump fails, and both remedies of the guide work."""

@@ -131,7 +131,7 @@ class Names(unittest.TestCase):
 
     def test_no_secret_is_printed(self):
         """Google Play's secret is the sender's address, which is no key."""
-        self.assertEqual(self.found(PRINTED_SECRET), {("app-stores.md", "secret = push@my-project.iam.gserviceaccount.com")})
+        self.assertEqual(self.found(PRINTED_SECRET), {("providers.md", "secret = push@my-project.iam.gserviceaccount.com")})
 
     def test_printed_secrets_are_found(self):
         for text in "such as `whsec_4f1c9a7b`", "HOOKONCE_SECRET='testing'", "\nforward_secret = abc\n", "--secret abc", "echo abc >secret":
@@ -141,7 +141,7 @@ class Names(unittest.TestCase):
         """Its default is the provider's name."""
         commands = self.found(r"(?m)^ *sudo hookonce setup(?! --yes (?:--start|(?:--start )?--user \w+)$).*")  # those only start or move the services
         self.assertIn("README.md", dict(commands))
-        second = {"keep-url.md": "shop"}  # these guides add an endpoint to an installation
+        second = {"shops.md": "shop"}  # these guides add an endpoint to an installation
         self.assertEqual([(file, command) for file, command in commands if "--endpoint " + second.get(file, "billing") not in command], [])
 
     def test_a_shop_s_plugin_keeps_its_url(self):

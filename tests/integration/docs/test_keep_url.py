@@ -152,7 +152,7 @@ class Htaccess(Rules, kept_url.Htaccess, hook.Case):
 
     def test_a_rewrite_that_adds_a_parameter(self):
         """The shop gives an unsigned request the same response either way."""
-        route, (own_rule,) = "/pay/stripe", guides.blocks("rule-and-front", "A URL that the site rewrites")
+        route, (own_rule,) = "/pay/stripe", guides.blocks("shops", "A URL that the site rewrites")
         self.web.write("shop/notify.php", kept_url.SHOP)
         self.set_rule(self.add_endpoint("pay", route) + self.add_endpoint("query", ROUTE) + self.add_endpoint("script", SCRIPT) + own_rule)
         self.start_responder()
@@ -164,7 +164,7 @@ class Htaccess(Rules, kept_url.Htaccess, hook.Case):
 
     def test_a_server_that_cannot_reach_its_own_name(self):
         """Nothing listens on port 443, and the site redirects to it."""
-        lines, exemption = guides.blocks("rule-and-front", "A server that cannot reach its own name")
+        lines, exemption = guides.blocks("shops", "A server that cannot reach its own name")
         lines = lines.replace("example.org", "shop.test").replace("127.0.0.1", "127.0.0.1:8080")
         rule = self.add_endpoint("shop", ROUTE).replace(SITE, "http://127.0.0.1:8080")
         self.web.run("cat >lines; sed -i -e '/^rule = /d' -e '/^forward = /{r lines' -e 'd}' /etc/hookonce.conf", text=lines)
@@ -188,8 +188,8 @@ class Lighttpd(Rules, kept_url.Lighttpd, hook.Case):
 @hook.slow
 class Nginx(Rules, kept_url.Nginx, hook.Case):
     def test_paid_memberships_pro_on_one_s_own_server(self):
-        section, = guides.blocks("packages", "Paid Memberships Pro")
-        setup = re.search(r"`sudo (hookonce setup .*?)`", guides.read("packages"))[1]
+        section, = guides.blocks("shops", "Paid Memberships Pro")
+        setup = re.search(r"`sudo (hookonce setup .*?)`", guides.read("exactly-once"))[1]
         route = re.search(r"forward = https://example.org(.*)", section)[1]
         self.add_endpoint("other", ROUTE)
         self.web.run("cat >>/etc/hookonce.conf", text=section.replace("https://example.org", SITE).replace("whsec_...", hook.SECRET))
@@ -199,7 +199,7 @@ class Nginx(Rules, kept_url.Nginx, hook.Case):
         self.assertEqual(self.notify("evt_1", route), (200, '{"outcome":"accepted"}\n'))
 
     def test_the_plain_rule_for_a_forward_to_loopback(self):
-        url, setup = re.search(r"(?s)`(url = .*?)`.*?`sudo (.*?)`", guides.read("rule-and-front").replace("https://example.org", SITE)).groups()
+        url, setup = re.search(r"(?s)`(url = .*?)`.*?`sudo (.*?)`", guides.read("shops").replace("https://example.org", SITE)).groups()
         self.web.run("hookonce setup --yes %s --provider stripe --endpoint billing --secret file:secret --forward http://127.0.0.1:8080/stripe" % self.options)
         self.web.run("cat >>/etc/hookonce.conf", text=url + "\n")
         self.set_rule(self.run_setup(setup.replace("--start", self.options)))

@@ -125,7 +125,7 @@ class Recovery(Forward):
         for name, text in ("old", old), ("new", new):
             (self.directory / (".hookonce.%s.conf" % name)).touch(0o600)
             (self.directory / (".hookonce.%s.conf" % name)).write_text(text)
-        prepare, fetch, count, resume = guides.blocks("archive", "Restore the database")
+        prepare, fetch, count, resume = guides.blocks("backup", "Restore the database")
         self.follow(prepare)
         conf.write_text(new)
         self.follow(fetch)

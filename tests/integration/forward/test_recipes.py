@@ -1,4 +1,4 @@
-"""The recipes of forward-recipes.md, run as printed."""
+"""The recipes of forwarding.md, run as printed."""
 import json
 import os
 import pathlib
@@ -34,7 +34,7 @@ class Recipes(Forward):
 
     def test_deploy(self):
         """A broken push does not block its fix, two dispatchers never overlap, and waiting pushes make one build."""
-        self.write_conf(GITHUB + guides.blocks("forward-recipes", "Deploy on push")[0].replace("/srv", self.dir))
+        self.write_conf(GITHUB + guides.blocks("forwarding", "Deploy on push")[0].replace("/srv", self.dir))
         self.shell("git init -qb main origin; git clone -q origin site")
         builds = pathlib.Path(self.dir, "builds")
         self.push("broken", "exit 1")
@@ -57,7 +57,7 @@ class Recipes(Forward):
         self.assertEqual(self.forwards("published_at IS NULL"), [])
 
     def test_a_failed_build_does_not_undo_a_rollback(self):
-        self.write_conf(GITHUB + guides.blocks("forward-recipes", "Deploy on push")[0].replace("/srv", self.dir))
+        self.write_conf(GITHUB + guides.blocks("forwarding", "Deploy on push")[0].replace("/srv", self.dir))
         self.assertNotIn("# line", self.cli("config"))
         self.shell("git init -qb main origin; git clone -q origin site")
         builds, live = pathlib.Path(self.dir, "builds"), pathlib.Path(self.dir, "site/build")
@@ -74,7 +74,7 @@ class Recipes(Forward):
         self.assertEqual((builds.read_text().split(), self.forwards("published_at IS NULL")), (["good", "broken", "fix"], []))
 
     def test_a_value_from_the_event_stays_text(self):
-        self.write_conf(GITHUB + guides.blocks("forward-recipes", "Pass a value from the event")[0].replace("/srv/site", self.dir))
+        self.write_conf(GITHUB + guides.blocks("forwarding", "Pass a value from the event")[0].replace("/srv/site", self.dir))
         script, tags = pathlib.Path(self.dir, "release"), pathlib.Path(self.dir, "tags")
         script.write_text("#!/bin/sh\nprintf '%%s\\n' \"$@\" >>%s\n" % tags)
         script.chmod(0o755)
@@ -85,7 +85,7 @@ class Recipes(Forward):
         self.assertEqual(tags.read_text(), tag + "\n")
 
     def test_local_development(self):
-        commands = guides.blocks("forward-recipes", "Develop locally")[0].replace("sudo ", "")
+        commands = guides.blocks("quickstart", "Develop locally")[0].replace("sudo ", "")
         self.write_conf(STRIPE)
         self.deliver(example_apps.checkout("5"), "ignored")
         self.shell(commands.replace(example_apps.GUIDE_URL, self.app.url) * 2)
@@ -98,7 +98,7 @@ class Recipes(Forward):
         self.write_conf(STRIPE)
         self.deliver(example_apps.checkout("1"), "ignored")
         self.write_conf(STRIPE + example_apps.configuration(example.url))
-        backfill = guides.blocks("forward-recipes", "Backfill stored events")[0].strip().replace("sudo ", "")
+        backfill = guides.blocks("forwarding", "Backfill stored events")[0].strip().replace("sudo ", "")
         for command, orders in ((backfill, 1), (backfill, 1), ("hookonce retry --processed evt_1", 2)):
             self.shell(command + " --yes; hookonce dispatch --drain")
             self.assertEqual(self.db.count("orders"), orders, command)

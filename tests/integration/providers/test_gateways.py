@@ -43,11 +43,11 @@ def missing_entries(places: dict[str, set[str]], names: set[str]) -> list[str]:
 class Guide(unittest.TestCase):
     def setUp(self) -> None:
         """Reads the tables that have presets in their first column, by the title of their second."""
-        tables = re.findall(r"(?m)^\| Preset \| (.*?) \|.*\n((?:\|.*\n)+)", guides.read("gateways") + guides.read("testing"))
+        tables = re.findall(r"(?m)^\| Preset \| (.*?) \|.*\n((?:\|.*\n)+)", guides.read("shops") + guides.read("testing"))
         self.tables = {title: set(re.findall(r"`(.*?)`", " ".join(re.findall(r"(?m)^\| (.*?) \|", rows)))) for title, rows in tables}
 
     def assertListed(self, names: set[str], *titles: str) -> None:
-        places = {'the table "Preset | %s" in gateways.md or tests/README.md' % title: self.tables[title] for title in titles}
+        places = {'the table "Preset | %s" in shops.md or tests/README.md' % title: self.tables[title] for title in titles}
         self.assertFalse(missing_entries(places, names))
 
     def test_its_tables_have_every_gateway(self) -> None:

@@ -334,7 +334,7 @@ class ApplyTheEvent(Steps, Adapter):
         self.assertConfirmed(self.post())
         self.store.sql("INSERT INTO webhook_marks (id, created_at) VALUES ('%s', '2020-01-01 00:00:00')" % OTHER_KEY)
         name = {"mysql": "MySQL, MariaDB", "pgsql": "PostgreSQL", "sqlite": "SQLite"}[self.store.driver]
-        self.store.sql(guides.read("marks").split("## How long to keep marks")[1].split("| %s | `" % name)[1].split("`")[0])
+        self.store.sql(guides.read("exactly-once").split("## How long to keep marks")[1].split("| %s | `" % name)[1].split("`")[0])
         self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [(KEY,)])
 
 
@@ -391,7 +391,7 @@ class OnMariaDB(WithInnoDB):
         self.clear()
         self.restart()
         self.assertRolledBack(self.post())
-        self.assertEqual(self.store.sql(guides.blocks("marks", "MySQL and MariaDB")[0]), [(self.stack.marks, "MyISAM")])
+        self.assertEqual(self.store.sql(guides.blocks("exactly-once", "MySQL and MariaDB")[0]), [(self.stack.marks, "MyISAM")])
         self.assertRolledBack(self.post())
 
     def test_a_myisam_mark_confirms_no_duplicate(self):

@@ -33,7 +33,7 @@ def checkout(name):
 
 def configuration(url):
     """The guide's lines, to follow an endpoint."""
-    return "forward = %s\n%s" % (url, guides.blocks("forward-reference", "Use hookonce_once in a shared database")[-1])
+    return "forward = %s\n%s" % (url, guides.blocks("exactly-once", "Use hookonce_once in a shared database")[-1])
 
 
 def orders(db):

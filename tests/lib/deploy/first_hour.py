@@ -82,9 +82,9 @@ class Reader:
 
     def rehearse(self):
         """Sets up an endpoint for the example shop, and sends it an event."""
-        self.section("servers", "Rehearse with the example shop")
+        self.section("quickstart", "Rehearse with the example shop")
         self.section("install", "Set up an endpoint")
-        self.section("servers", "Send the shop an event")
+        self.section("quickstart", "Send the shop an event")
 
     def repair(self):
         """An operator's button works behind the web server. The dispatcher is stopped meanwhile, so that no automatic retry comes first."""

@@ -8,7 +8,7 @@ from example_apps import GUIDE_URL
 
 def count_with(tool):
     """The command that the guide's table gives for --count."""
-    return re.search(r"(?m)^\| %s \| `--count '(.*?)'`" % tool, guides.read("marks"))[1]
+    return re.search(r"(?m)^\| %s \| `--count '(.*?)'`" % tool, guides.read("exactly-once"))[1]
 
 
 def command(url=GUIDE_URL, count=None):
