@@ -121,11 +121,10 @@ class FirstDay(unittest.TestCase):
         """Returns the example shop's new secret."""
         secret = "whsec_" + secrets.token_hex(16)
         self.restart_shop(secret)
-        for step in walkthrough.steps("forwarding"):
-            self.reader.follow(step)
-            if "hookonce setup" in step.code:
-                let_responders_reload()
-        self.reader.section("quickstart", "Develop locally")
+        self.reader.section("install", "Add or change the route")
+        let_responders_reload()
+        self.reader.section("install", "See an event arrive")
+        self.reader.section("quickstart", "Send an event straight to your route")
         self.type_quoted("troubleshooting", "The route responds with an error", r"sudo hookonce causes")
         hold = quoted("operations", "Operations", r"hookonce forward (pause|resume) NAME")
         printed = "".join(self.type("sudo " + command.replace("NAME", "billing")) for command in hold)

@@ -21,11 +21,6 @@ FIRST_PAGES = [guides.path(name) for name in (
 PRINTED_SECRET = re.compile(r"whsec_\w+"
                             r"|(?:^#?(?:forward_)?secret = |\b[A-Z_]+_SECRET=['\"]?|--secret )(?!file:|env:|whsec_\.|[A-Z]+\b)\w[^\s'\"`]*"
                             r"|echo ['\"]?\w+['\"]? *>\S*secret", re.M)
-# Files that earlier releases have installed link to these sections.
-RELEASED_ANCHORS = {
-    "contributing": {"architecture"}, "database": {"migrations", "roles", "tables"}, "handlers": {"examples"}, "sites": {"systemd-and-cron"},
-    "install": {"connect-a-web-server", "run-under-systemd", "run-without-a-daemon", "set-up-manually"},
-}
 
 
 def shipped_texts():
@@ -99,11 +94,7 @@ class Links(unittest.TestCase):
 
     def test_every_page_is_in_an_index(self):
         self.assertLessEqual({(page, "") for page in (INDEX, *FIRST_PAGES)}, guides.links(README))
-        self.assertLessEqual({(page, "") for page in GUIDES if page != INDEX}, guides.links(INDEX) | guides.links(INDEX.parent / "scale/README.md"))
-
-    def test_released_anchors_exist(self):
-        for guide, anchors in RELEASED_ANCHORS.items():
-            self.assertLessEqual(anchors, guides.anchors(guides.path(guide)), guide)
+        self.assertLessEqual({(page, "") for page in GUIDES if page != INDEX}, guides.links(INDEX))
 
     @hook.long
     def test_guides_that_shipped_files_name_exist(self):

@@ -63,7 +63,7 @@ class Steps(hook.Case):
         for source in guides.DIRECTORY, hook.BUILD + "/sdk":  # make install merges the two
             shutil.copytree(os.path.join(source, "examples"), self.home + "/guides/examples", dirs_exist_ok=True)
         places = (("sudo apt install", ": "), ("/usr/local/share/doc/hookonce", self.home), (":3000", ":%d" % port))
-        for step in under("Rehearse with the example shop", "servers"):
+        for step in under("Rehearse with the example shop", "quickstart"):
             self.follow(step, *places)
         hook.wait_for(lambda: self.terminal.type("true 3<>/dev/tcp/127.0.0.1/%d\n" % port)[0], what="the shop")
         send = "hookonce trigger --id evt_2 --secret file:secret --url http://127.0.0.1:3000/stripe stripe checkout.session.completed\n"

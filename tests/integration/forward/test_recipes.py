@@ -85,7 +85,7 @@ class Recipes(Forward):
         self.assertEqual(tags.read_text(), tag + "\n")
 
     def test_local_development(self):
-        commands = guides.blocks("quickstart", "Develop locally")[0].replace("sudo ", "")
+        commands = guides.blocks("quickstart", "Send an event straight to your route")[0].replace("sudo ", "")
         self.write_conf(STRIPE)
         self.deliver(example_apps.checkout("5"), "ignored")
         self.shell(commands.replace(example_apps.GUIDE_URL, self.app.url) * 2)

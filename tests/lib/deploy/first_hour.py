@@ -116,6 +116,8 @@ class Reader:
 
     def forwarding(self):
         """Afterwards, an event goes through everything that the guides have configured."""
+        self.section("install", "Add or change the route")
+        self.section("install", "See an event arrive")
         for guide in FORWARD_GUIDES:
             for step in walkthrough.steps(guide):
                 if step.heading != SHARED_DATABASE:
