@@ -189,7 +189,7 @@ class Lighttpd(Rules, kept_url.Lighttpd, hook.Case):
 class Nginx(Rules, kept_url.Nginx, hook.Case):
     def test_paid_memberships_pro_on_one_s_own_server(self):
         section, = guides.blocks("shops", "Paid Memberships Pro")
-        setup = re.search(r"`sudo (hookonce setup .*?)`", guides.read("exactly-once"))[1]
+        setup = re.search(r"`sudo (hookonce setup [^`]*--endpoint shop --rule plain)`", guides.read("shops"))[1]
         route = re.search(r"forward = https://example.org(.*)", section)[1]
         self.add_endpoint("other", ROUTE)
         self.web.run("cat >>/etc/hookonce.conf", text=section.replace("https://example.org", SITE).replace("whsec_...", hook.SECRET))

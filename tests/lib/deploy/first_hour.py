@@ -13,7 +13,7 @@ PATH, ROUTE, SHOP = "/hookonce/billing", "https://example.org/webhooks/stripe", 
 HANDLER = "Install for handlers"
 SHARED_DATABASE = "Use hookonce_once in a shared database"
 LOGIN = r"login (\w+) with the password (\w+)"
-FORWARD_GUIDES = "forwarding", "forward-reference", "forward-recipes", "exactly-once", "marks"
+FORWARD_GUIDES = "forwarding", "forward-reference", "forward-recipes", "exactly-once"
 FORWARD_SETTINGS = ("timeout = ", "order = ", "once = ")
 
 
