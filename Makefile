@@ -309,7 +309,7 @@ install: all sdk $(B)/hookonce.bash $(B)/hookonce-front.php ## install under $(D
 		case $$from in $(B)/*) install -D -m $$mode $$from "$$to.new" ;; \
 		*) $(REAL_NAMES) $$from | install -D -m $$mode /dev/stdin "$$to.new" ;; esac; \
 		mv -f "$$to.new" "$$to"; done
-	@echo installed below $(STAGE)"$(PREFIX); next: sudo hookonce setup, or after an upgrade, $(DOCDIR)/guides/releases/upgrading.md"
+	@echo installed below $(STAGE)"$(PREFIX); next: sudo hookonce setup, or after an upgrade, $(DOCDIR)/guides/deploy/upgrading.md"
 
 uninstall: sdk ## remove the installed files (use the same PREFIX)
 	$(call refuse_space,$(INSTALL_DIRS))

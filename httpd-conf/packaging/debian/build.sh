@@ -14,7 +14,7 @@ sed -n '3,$ { s/^$/./; s/^/ /; p }' LICENSE >>debian/copyright
 cat >debian/changelog <<END
 hookonce ($version+git$(date -u -d "@$time" +%Y%m%d.%H%M%S)) unstable; urgency=medium
 
-  * hookonce $version. For the upgrade steps, see guides/releases/upgrading.md.
+  * hookonce $version. For the upgrade steps, see guides/deploy/upgrading.md.
 
  -- The hookonce authors <hookonce@example.org>  $(date -R -u -d "@$time")
 END

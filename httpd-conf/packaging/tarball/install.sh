@@ -81,7 +81,7 @@ install_all() {
     remove_obsolete_files
     replace
     link_for_sudo
-    echo "installed below $prefix; next: sudo hookonce setup, or after an upgrade, $prefix/share/doc/hookonce/guides/releases/upgrading.md"
+    echo "installed below $prefix; next: sudo hookonce setup, or after an upgrade, $prefix/share/doc/hookonce/guides/deploy/upgrading.md"
 }
 
 remove_all() {

@@ -71,12 +71,12 @@ class Production(unittest.TestCase):
 
 
 class Releases(unittest.TestCase):
-    def test_every_release_has_a_row_and_its_steps(self):
-        released = re.findall(r"(?m)^\| \[?(\d+\.\d+\.\d+)", guides.read("upgrading"))
-        self.assertEqual(re.findall(r"(?m)^## ([\d.]+)$", guides.read("CHANGELOG")), released)
+    def test_every_release_has_its_date_and_schema_version(self):
+        for entry in guides.read("CHANGELOG").split("\n## ")[1:]:
+            self.assertRegex(entry, r"\A\d+\.\d+\.\d+ \((\d{4}-\d\d-\d\d|unreleased)\)\n\nSchema version \d+")
 
     def test_the_commits_are_those_that_the_upgrade_tests_build(self):
-        listed = set(re.findall(r"\| (\d+) \| `([0-9a-f]{8})` \|", guides.read("upgrading")))
+        listed = set(re.findall(r"(?m)^Schema version (\d+), commit `([0-9a-f]{8})`", guides.read("CHANGELOG")))
         built = {(file.stem[1:3], file.read_text()[:8]) for file in ROOT.glob("tests/data/release/v*.commit") if int(file.stem[1:3]) >= 24}
         self.assertEqual(listed, built)
 

@@ -138,7 +138,7 @@ class Receiving(releases.SideBySide):
         self.assertCountEqual([event_id(request) for request in app.requests if request.body], ["evt_first", "evt_second"])
 
     def test_going_back(self):
-        """By the guide's steps, with a forward in the queue. Afterwards the upgrade works again."""
+        """By the changelog's steps, with a forward in the queue. Afterwards the upgrade works again."""
         app = receiver.Route(confirm)
         self.addCleanup(app.close)
         conf = pathlib.Path(self.conf)
@@ -148,7 +148,7 @@ class Receiving(releases.SideBySide):
         self.migrate()
         self.assertAnswer(hook.cgi(self.env, *request), 200, "accepted")
 
-        self.db.sql(re.search(r"(?s)## Go back.*?```sql(.*?)```", guides.read("upgrading"))[1])
+        self.db.sql(re.search(r"(?s)## Go back.*?```sql(.*?)```", guides.read("CHANGELOG"))[1])
         run = self.call("migrate", "--database", self.db.url)
         self.assertEqual(run.returncode, 0, run)
         conf.write_text(conf.read_text().replace(self.url, self.grant_as_release()))
