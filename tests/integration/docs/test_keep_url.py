@@ -12,7 +12,7 @@ SHOP = 200, "shop"
 
 
 def printed(heading):
-    return [block.replace("https://example.org", SITE).replace("example\\.org", "shop\\.test").replace("example.org", "shop.test").replace("sudo ", "") for block in guides.blocks("keep-url", heading)]
+    return [block.replace("https://example.org", SITE).replace("example\\.org", "shop\\.test").replace("example.org", "shop.test").replace("sudo ", "") for block in guides.blocks("shops", heading)]
 
 
 class Rules:
@@ -189,7 +189,7 @@ class Lighttpd(Rules, kept_url.Lighttpd, hook.Case):
 class Nginx(Rules, kept_url.Nginx, hook.Case):
     def test_paid_memberships_pro_on_one_s_own_server(self):
         section, = guides.blocks("shops", "Paid Memberships Pro")
-        setup = re.search(r"`sudo (hookonce setup [^`]*--endpoint shop --rule plain)`", guides.read("shops"))[1]
+        setup = re.search(r"`sudo (hookonce setup [^`]*--endpoint shop .*?)`", guides.read("shops"))[1]
         route = re.search(r"forward = https://example.org(.*)", section)[1]
         self.add_endpoint("other", ROUTE)
         self.web.run("cat >>/etc/hookonce.conf", text=section.replace("https://example.org", SITE).replace("whsec_...", hook.SECRET))

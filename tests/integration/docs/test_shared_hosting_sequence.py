@@ -229,7 +229,7 @@ class SharedHosting(unittest.TestCase):
 
     def send_an_event(self):
         section = Section("shared-hosting", "send-an-event")
-        trigger, crash = section.blocks("sh")[0], section.follow("rehearse a retry").find("put `(.*?)` before the script's `foreach`")
+        trigger, crash = section.blocks("sh")[0], section.find("put `(.*?)` before the script's `foreach`")
         self.cron(trigger + trigger)
         self.wait_until_sent(1)
         self.assertEqual(self.orders(), [section.find("has one row, `(.*?)`")])

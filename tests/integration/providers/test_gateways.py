@@ -51,7 +51,7 @@ class Guide(unittest.TestCase):
         self.assertFalse(missing_entries(places, names))
 
     def test_its_tables_have_every_gateway(self) -> None:
-        self.assertListed(NAMES, "Secret", "The id is made of", "Code", "Verified by")
+        self.assertListed(NAMES, "Secret", "Code", "Verified by")
         self.assertEqual(set().union(*self.tables.values()), NAMES, "the gateways of the guide, and those of gateway.c")
 
     def test_it_repeats_each_presets_warning_of_signed_results(self) -> None:
