@@ -1,5 +1,5 @@
 """The reference model of one destination: which events its application must get, may get, and in which order. It knows nothing
-of attempts, leases or backoff, which queue_schedule.py has. Its rules are those of forwarding.md, exactly-once.md and outbox.md."""
+of attempts, leases or backoff, which queue_schedule.py has. Its rules are those of retries.md, exactly-once.md and outbox.md."""
 import collections
 
 
