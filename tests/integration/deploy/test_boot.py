@@ -137,7 +137,7 @@ class Boot(unittest.TestCase):
         with contextlib.closing(first_hour.Reader(self.host)) as reader:
             reader.section("handlers", first_hour.HANDLER)
             self.host.run(guides.blocks("install", "Add or change the route")[0])
-            reader.section("forward-reference", first_hour.SHARED_DATABASE)
+            reader.section("exactly-once", first_hour.SHARED_DATABASE)
         call = "SET ROLE shop; SELECT hooks.hookonce_once('billing', 'evt_1')"
         self.assertRegex(self.host.run('sudo -u postgres psql -v VERBOSITY=verbose billing -c BEGIN -c "%s"' % call, code=1), "HK003")
 

@@ -13,7 +13,7 @@ PATH, ROUTE, SHOP = "/hookonce/billing", "https://example.org/webhooks/stripe", 
 HANDLER = "Install for handlers"
 SHARED_DATABASE = "Use hookonce_once in a shared database"
 LOGIN = r"login (\w+) with the password (\w+)"
-FORWARD_GUIDES = "forwarding", "forward-reference", "forward-recipes", "exactly-once"
+FORWARD_GUIDES = "forwarding", "exactly-once"
 FORWARD_SETTINGS = ("timeout = ", "order = ", "once = ")
 
 
@@ -118,6 +118,7 @@ class Reader:
         """Afterwards, an event goes through everything that the guides have configured."""
         self.section("install", "Add or change the route")
         self.section("install", "See an event arrive")
+        self.section("retries", "Keep events in order")
         for guide in FORWARD_GUIDES:
             for step in walkthrough.steps(guide):
                 if step.heading != SHARED_DATABASE:
