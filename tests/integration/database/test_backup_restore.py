@@ -76,7 +76,7 @@ class Moves(releases.Old):
 
     def restore(self, *changes):
         """The commands of backup.md, with these changes; the dump is carried to the other server."""
-        commands = guides.blocks("backup", "Make a backup")[0] + guides.blocks("backup", "hookonce's database was restored or rebuilt")[1]
+        commands = guides.blocks("backup", "Make a backup")[0] + guides.blocks("backup", "Restore hookonce's database")[1]
         changes += (("sudo -u postgres ", ""), ("sudo cat", "cat"), ("/var/backups/hookonce/latest.dump", "billing.dump"),
                     ("hookonce migrate", hook.OPERATOR + " >/dev/null migrate"))
         for old, new in changes:

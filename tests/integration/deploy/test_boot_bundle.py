@@ -227,7 +227,7 @@ class Bundle(unittest.TestCase):
         self.deliver()
         advice = hook.wait_for(lambda: re.search(r"restore it: (hookonce backup) ", " ".join(mails.read_text().replace("=\n", "").split())), 600, "the alert")
         guide, = re.findall(r"follow (\S+)", self.host.run(advice[1]))
-        _, restore, rename, reconcile, *_, resume = blocks = guides.blocks("backup", "hookonce's database was restored or rebuilt")
+        _, restore, rename, reconcile, *_, resume = blocks = guides.blocks("backup", "Restore hookonce's database")
         self.assertTrue(all(block in self.host.run("cat " + guide) for block in blocks))
         self.host.run("cd /\n" + restore + rename)
         self.assertNotIn("responder_down", self.host.run("sudo hookonce causes; sudo systemctl start hookonce-alerts", code=None))

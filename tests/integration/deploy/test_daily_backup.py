@@ -654,7 +654,7 @@ class DailyBackup(unittest.TestCase):
         self.assertNoScratch()
 
     def test_the_guide_creates_a_database_in_an_old_cluster(self):
-        commands = re.findall(r"createdb (?:-h db2 )?(-E .*billing\w*)", guides.read("backup"))
+        commands = re.findall(r"createdb (?:-h db2 )?(-E .*billing\w*)", guides.read("backup") + guides.read("database"))
         self.assertEqual(len(commands), 2)
         programs = self.sql("SELECT setting FROM pg_config WHERE name = 'BINDIR'")
         as_postgres = "cd /var/lib/postgresql; sudo -u postgres env LOCPATH=/var/locales PGHOST=%s PGPORT=5499 %s/" % (SOCKETS, programs)

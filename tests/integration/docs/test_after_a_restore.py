@@ -10,7 +10,7 @@ import guides
 import hook
 import private_server
 
-RESTORE = "hookonce's database was restored or rebuilt"
+RESTORE = "Restore hookonce's database"
 # Stripe's API, whose list of events is a file.
 API = "mkdir -p api/v1; echo '%s' >api/v1/events; setsid python3 -m http.server -b 127.0.0.1 -d api 3001 >/dev/null 2>&1 &"
 API_KEYS = "api = http://127.0.0.1:3001\napi_key = file:/etc/hookonce.billing.key\n"

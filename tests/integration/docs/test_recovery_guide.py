@@ -58,7 +58,7 @@ class Recovery(Forward):
 
     def restore_inbox(self, rebuilt=False):
         """Steps 2 to 4. Returns the command of step 6 that resumes the forward."""
-        _, restore, rename, reconcile, *_, last = guides.blocks("backup", "hookonce's database was restored or rebuilt")
+        _, restore, rename, reconcile, *_, last = guides.blocks("backup", "Restore hookonce's database")
         if rebuilt:
             restore = re.sub(".*pg_restore.*\n.*psql.*\n", "schema=public &&\n", restore)
         self.follow(restore.replace("/var/backups/hookonce/latest.dump", "billing.dump") + rename + reconcile.strip() + " --type order.paid" * rebuilt)
@@ -125,7 +125,7 @@ class Recovery(Forward):
         for name, text in ("old", old), ("new", new):
             (self.directory / (".hookonce.%s.conf" % name)).touch(0o600)
             (self.directory / (".hookonce.%s.conf" % name)).write_text(text)
-        prepare, fetch, count, resume = guides.blocks("backup", "Restore the database")
+        prepare, fetch, count, resume = guides.blocks("backup", "Restore on shared hosting")
         self.follow(prepare)
         conf.write_text(new)
         self.follow(fetch)

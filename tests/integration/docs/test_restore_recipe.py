@@ -13,7 +13,7 @@ import hook
 import private_server
 import walkthrough
 
-RESTORE = "hookonce's database was restored or rebuilt"
+RESTORE = "Restore hookonce's database"
 # Stripe's API, whose list of events is a file, and a route, which notes the id of each event that it gets.
 SERVER = """
 import http.server, json
