@@ -159,7 +159,7 @@ class Setup(hook.Case):
         keyboard, terminal = pty.openpty()
         for fd in (keyboard, terminal):
             self.addCleanup(os.close, fd)
-        os.write(keyboard, b"stripe\nforward\nhttp://127.0.0.1:3000/stripe\n/pay\n")
+        os.write(keyboard, b"stripe\nyes\nhttp://127.0.0.1:3000/stripe\n/pay\n")
         subprocess.run(self.args("--secret", "env:SECRET"), env=self.env, stdin=terminal, stdout=terminal, check=True, timeout=hook.PATIENCE)
         with open(self.conf) as f:
             self.assertRegex(f.read(), "(?s)path = /pay\n.*forward = http://127.0.0.1:3000/stripe\n")

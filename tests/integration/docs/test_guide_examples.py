@@ -40,7 +40,7 @@ class Install(hook.Case):
                     os.chmod(f.name, 0o755)
                     f.write(text)
             manual = re.sub(r".*\b(update-rc\.d|useradd)\b.*\n", "", guides.blocks("servers", "Set up manually")[0])
-            told = guides.blocks("install", "From source")[0] + re.sub(r"(-[ug] |createuser |=)hookonce\b", r"\1www-data", manual)
+            told = guides.blocks("install", "From source")[0] + re.sub(r"(-[oug] |createuser |=)hookonce\b", r"\1www-data", manual)
             with open(os.path.join(hook.ROOT, "httpd-conf/hookonce.conf.example")) as f:
                 example = f.read().replace("/etc/", root + "/etc/")
             with open(root + "/example", "w") as f:

@@ -174,6 +174,9 @@ class AfterUpgrade(Case):
             return super().hookonce(*args, **more)
         return subprocess.run([self.release.operator, *args], env=self.env, capture_output=True, text=True, check=True)
 
+    def cgi(self, body: bytes, **more: object) -> hook.Answer:
+        return super().cgi(body, program=hook.FCGI if self.upgraded else self.release.responder, **more)
+
     def upgrade(self) -> None:
         self.upgraded = True
         self.hookonce("migrate")
