@@ -46,7 +46,7 @@ class Install(hook.Case):
             with open(root + "/example", "w") as f:
                 f.write(example)
             script = told.replace("make install", "make install PREFIX=%s/usr/local" % root).replace("httpd-conf/hookonce.conf.example", root + "/example")
-            script = re.sub(r"/(?=usr/local/share|etc/)", root + "/", script).replace("hookonce config", "hookonce config --config %s/etc/hookonce.conf" % root)
+            script = re.sub(r"/(?=usr/local/share|etc/|var/lib/)", root + "/", script).replace("hookonce config", "hookonce config --config %s/etc/hookonce.conf" % root)
             server = hook.CONNINFO.split("host=")[1].split()[0]
             env = {"PATH": "%s:%s/usr/local/bin:%s" % (root, root, os.environ["PATH"]), "PGHOST": server, "HOME": root, "MAKEFLAGS": ""}
             self.addCleanup(hook.psql, hook.CONNINFO, "DROP DATABASE IF EXISTS billing WITH (FORCE); DROP ROLE IF EXISTS \"www-data\"")
