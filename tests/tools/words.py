@@ -62,7 +62,7 @@ RETIRED_IDIOMS = {
     r"\(void\) ?!": "a check of the result, or remove the function's MUST_CHECK",
     r"cmd_fail\([^,]*\bST_OK\b": "cmd_warn",
     r"db_(value|number|true)\(%s,%s,\s*\d+\)" % (ARGUMENT, ARGUMENT): "an enum of the columns, or DB_ONLY_COLUMN",
-    r'strncmp\(%s,\s*"[0-9][0-9A-Z]{4} "' % ARGUMENT: "db_failed_with",
+    r'strncmp\(%s,\s*"(?!BEGIN)[0-9A-Z]{5} "' % ARGUMENT: "db_failed_with",
     r'buf_(text|format)\(%s,\s*"[^\n]*\\":' % ARGUMENT: "jsonbuild.h",
 }
 RELEASED_STATES = re.compile(r"(?<=['{,])(waiting|working|failing|resting|behind|published)(?=['},])")  # retired in queries
