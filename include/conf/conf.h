@@ -29,6 +29,7 @@
 #define CONF_SINKS_MAX       64
 #define CONF_CHANNELS_MAX    8
 #define CONF_PATTERNS_MAX    16
+#define CONF_RELATED_MAX     64
 #define CONF_HEADERS_MAX     16
 #define CONF_KEYS_MAX        120
 #define CONF_ERROR_MAX       1024
@@ -119,6 +120,10 @@ struct conf_endpoint {
     bool has_no_forward;    /* forward = off: events that no handler takes are only stored */
     const char *send_error; /* stops only the forwards, which get it as their "wrong" */
     const char *event_time; /* the place of the provider's time, or CONF_TIME_OFF; NULL: unknown */
+    /* The places of the ids that related events share, each body:PATH, with single spaces between
+     * them. NULL: there are none, so every event is related to all others. */
+    const char *related;
+    bool related_is_off; /* the file has related = off */
     bool builtin_handlers;
 
     /* What the provider expects of a response. The file overrides the provider's defaults. */

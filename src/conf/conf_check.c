@@ -554,6 +554,9 @@ static void check_endpoint(struct conf_reader *r, struct conf_endpoint *e)
     conf_check_url(r, e);
     check_applicable_keys(r, e);
     conf_check_reply(r, e);
+    /* Events are queued despite the error. A part of the paths would let related ones overlap. */
+    if (e->send_error != NULL)
+        e->related = NULL;
     if (conf_needs_api_key(e))
         require_api_key(r, e);
     if (!e->has_tenants)

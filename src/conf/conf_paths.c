@@ -61,6 +61,14 @@ static const char *in_words(const char **rest, size_t *len)
     return *len == 0 ? NULL : word;
 }
 
+/* "body:PATH body:PATH" */
+static const char *in_places(const char **rest, size_t *len)
+{
+    const char *place = in_words(rest, len);
+
+    return place == NULL ? NULL : path_of(place, len);
+}
+
 /* "base64:PATH json:PATH" */
 static const char *in_formats(const char **rest, size_t *len)
 {
@@ -97,6 +105,7 @@ static const struct {
     {"id previous_id type object", in_rule},
     {"signed", in_template},
     {"retry_changes", in_words},
+    {"related", in_places},
     {"decode", in_formats},
     {"claim", in_first_word},
     {"when", in_condition},

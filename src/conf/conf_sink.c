@@ -518,6 +518,52 @@ static void show_event_time(const struct conf_target *t, struct buf *out)
     buf_text(out, t->endpoint->event_time == NULL ? "" : t->endpoint->event_time);
 }
 
+static int count_places(const char *places)
+{
+    int count = 1;
+
+    for (const char *at = places; (at = strchr(at, ' ')) != NULL; at++)
+        count++;
+    return count;
+}
+
+/* Adds a line's places to those of the earlier lines. */
+static const char *set_related(struct conf_target *t, const char *value)
+{
+    struct conf_endpoint *e = t->endpoint;
+    const bool is_off = strcmp(value, "off") == 0;
+    char place[SCHEME_PLACE_MAX];
+    SCOPED(buf) all = BUF(INT32_MAX);
+
+    if (e->related_is_off || (is_off && e->related != NULL))
+        return "is off on one line, so it cannot have another: remove one of them";
+    e->related_is_off = is_off;
+    if (is_off)
+        return NULL;
+    buf_text(&all, e->related == NULL ? "" : e->related);
+    do {
+        if (!read_place(value, place) || !is_of_kind(place, "body:"))
+            return "must be off, or one or more body:PATH with spaces between them, such as "
+                   "body:data.id body:data.customer_id";
+        buf_format(&all, "%s%s", all.len > 0 ? " " : "", place);
+        value += strlen(place);
+        value += strspn(value, " \t");
+    } while (*value != '\0');
+    if (buf_failed(&all))
+        return "cannot be stored: out of memory";
+    if (count_places(all.data) > CONF_RELATED_MAX)
+        return "has more than 64 paths";
+    return conf_set_text(t, &e->related, all.data);
+}
+
+static void show_related(const struct conf_target *t, struct buf *out)
+{
+    if (t->endpoint->related_is_off)
+        buf_text(out, "off");
+    else if (t->endpoint->related != NULL)
+        buf_text(out, t->endpoint->related);
+}
+
 enum { DELAY_MAX_MS = 21 * 86400000 };
 
 static const struct conf_word confirmations[] = {{"on", CONF_ONCE_ON},   {"true", CONF_ONCE_ON},
@@ -537,6 +583,8 @@ const struct conf_key conf_forward_keys[] = {
      .of = OF_STRIPE, .wrong = "must be on or off", .help = "run the built-in invoice handlers"},
     {CONF_ENDPOINT, "event_time", .set = set_event_time, .show = show_event_time,
      .help = "location of the time at which an event happened, for latest"},
+    {CONF_ENDPOINT, "related", .repeats = true, .set = set_related, .show = show_related,
+     .job = JOB_SEND, .help = "locations of the ids that related events share, or off"},
     {CONF_SINK, "when", .of_forward = true, .repeats = true, .set = set_when, .show = show_when,
      .help = "forward only events with this value: body:PATH VALUE"},
     {CONF_SINK, "order", .of_forward = true, .set = set_order, .show = show_order,

@@ -116,6 +116,12 @@ static const char *check_rule(const char *value)
     return warning;
 }
 
+/* Checks "PLACE PLACE". */
+static const char *check_places(const char *value)
+{
+    return strpbrk(value, ",;|+") != NULL ? "takes only spaces between its paths" : NULL;
+}
+
 /* Conditions. */
 
 static bool begins_with_operator(const char *pattern)
@@ -206,6 +212,7 @@ static const struct {
     {"recurring", check_type_words, false},
     {"context dashboard_operators retry_changes", check_space_list, false},
     {"id previous_id type object", check_rule, false},
+    {"related", check_places, false},
     {"when", check_condition, false},
     {"url forward", check_url, false},
     {"database", check_database, true},
