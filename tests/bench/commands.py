@@ -119,6 +119,9 @@ class Site:
         self.url, self.sql, self.home = url, postgres.Session(url).run, cluster + "/home"
         with open(cluster + "/data/postmaster.pid") as pid:
             self.postmaster = int(pid.readline())
+        # The psql in PATH is a Perl wrapper, whose start would raise every floor.
+        with open("/proc/%d/cmdline" % self.postmaster) as cmdline:
+            self.psql_program = os.path.dirname(cmdline.read().split("\0")[0]) + "/psql"
         os.makedirs(self.home, 0o700, exist_ok=True)
         self.env = hook.environment(HOME=self.home, TMPDIR=self.home, STATE_DIRECTORY=self.home, HOOKONCE_CONF=self.home + "/conf")
         self.attempts = collections.Counter()
@@ -147,7 +150,8 @@ class Site:
             assert run.returncode in codes, run
 
     def psql(self, script):
-        subprocess.run(["psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", "-d", self.url], input=script.encode(), stdout=subprocess.DEVNULL, check=True)
+        subprocess.run([self.psql_program, "-X", "-q", "-v", "ON_ERROR_STOP=1", "-d", self.url],
+                       input=script.encode(), stdout=subprocess.DEVNULL, check=True)
 
     def receive(self):
         responder = hook.Responder(self.env)
