@@ -91,7 +91,8 @@ int http_reply_code(const struct http_reply *reply);
 /* Appends the whole response as a CGI program writes it. */
 void http_format(const struct http_reply *reply, struct buf *out);
 
-#define HTTP_BATCH_MAX 16 /* requests that are open at the same time */
+#define HTTP_BATCH_MAX 16        /* requests that are open at the same time */
+#define HTTP_JOIN_MAX  (1 << 16) /* bytes of the largest request that can join a batch */
 
 /* A program's functions for assistants: forked processes that serve accepted requests while their
  * parent waits for a slow one (FastCGI). self is that of struct http_handler. */
@@ -138,6 +139,9 @@ struct http_handler {
     /* Called before each wait for a request (FastCGI). Returns after how many milliseconds to call
      * it again. supervised: the process is kept running even without requests. */
     int (*idle)(void *self, bool supervised);
+    /* Called when a connection waits (FastCGI). Returns for how many milliseconds to leave it to
+     * the other processes on the socket; 0: accept it. May be NULL. */
+    int (*defer_ms)(void *self);
     /* May be NULL if take always returns NULL. */
     const struct http_assistants *assistants;
     void *self;

@@ -63,6 +63,7 @@ struct request {
     const char *conf_error; /* what is wrong with the configuration, or "" */
     bool disk_full;         /* the database has failed this request with SQLSTATE_DISK_FULL */
     bool stored;            /* committed in a batch */
+    bool ran_separately;    /* in that batch, it had a statement or a function call of its own */
     bool gathered;          /* its process took it together with others, and it may have waited */
     int tries;              /* tries to store */
     int losses;             /* tries that lost the database session */

@@ -28,6 +28,7 @@ bool responder_joins(void *self, const struct http_request *request);
 void responder_store(void *self, void *const *taken, int count);
 bool responder_finish(void *self, void *taken, bool may_block);
 int responder_idle(void *self, bool supervised);
+int responder_defer_ms(void *self);
 extern const struct http_assistants responder_assistants;
 
 /* Serves one request without a web server. Never spools, so ST_OK in the reply means committed. */

@@ -25,7 +25,6 @@
 enum { CHAIN_MS = 100 };
 
 enum {
-    PEEK_MAX = 1 << 16,   /* bytes of the largest request that can join a batch */
     BODIES_MAX = 1 << 20, /* bytes of all bodies, after which no more requests are taken */
     GATHER_MS = 500,      /* the same in time, because taking one may call a provider's API */
     LINGER_FRACTION = 4,  /* linger for this fraction of the last batch's duration */
@@ -54,7 +53,7 @@ static void note_batch(int count, int64_t began_us)
 /* Returns whether the whole request has arrived: the body's last record is an empty one. */
 static bool is_whole(int fd)
 {
-    static unsigned char seen[PEEK_MAX];
+    static unsigned char seen[HTTP_JOIN_MAX];
     ssize_t got = recv(fd, seen, sizeof(seen), MSG_PEEK | MSG_DONTWAIT);
     size_t end = got < 0 ? 0 : (size_t)got, content;
 
@@ -96,6 +95,12 @@ static struct exchange *accept_next(int64_t until_us, bool *whole)
     return exchange_new(fd);
 }
 
+/* Gathering bypasses libfcgi's accept, and only libfcgi checks who may connect. */
+static bool can_gather(void)
+{
+    return getenv("FCGI_WEB_SERVER_ADDRS") == NULL;
+}
+
 /* Adds waiting requests to `all`, which holds count requests, and returns the new count. A request
  * that has nothing to store gets its response at once. *next: an accepted request that must be
  * served after the batch; NULL: none. */
@@ -110,7 +115,7 @@ static int gather(const struct http_handler *handler, struct exchange **all, int
     bool whole;
 
     *next = NULL;
-    if (getenv("FCGI_WEB_SERVER_ADDRS") != NULL) /* only libfcgi checks who may connect */
+    if (!can_gather())
         return count;
     while (count < HTTP_BATCH_MAX && bodies < BODIES_MAX && clock_left(deadline) > 0 &&
            handler->has_room(handler->self)) {
@@ -208,6 +213,20 @@ static bool is_supervised(void)
            strstr(at.sun_path, "fcgid") == NULL;
 }
 
+/* Does the work between requests, and waits. Returns whether to accept a connection now. */
+static bool await_connection(const struct http_handler *handler, bool supervised)
+{
+    int defer_ms = 0;
+
+    if (!stop_wait_exclusive(0, handler->idle(handler->self, supervised)))
+        return false;
+    if (handler->defer_ms != NULL && can_gather())
+        defer_ms = handler->defer_ms(handler->self);
+    if (defer_ms > 0)
+        (void)stop_wait(-1, defer_ms);
+    return defer_ms == 0;
+}
+
 int http_serve_fcgi(const struct http_handler *handler)
 {
     struct exchange *x, *next = NULL;
@@ -220,7 +239,7 @@ int http_serve_fcgi(const struct http_handler *handler)
         return status_exit(ST_IO);
     }
     while (next != NULL || (!stop_requested() && failed == 0)) {
-        if (next == NULL && !stop_wait_exclusive(0, handler->idle(handler->self, supervised)))
+        if (next == NULL && !await_connection(handler, supervised))
             continue;
         if (next == NULL)
             gather_until = clock_ms() + CHAIN_MS;

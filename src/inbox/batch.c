@@ -148,6 +148,8 @@ static int64_t deadline_of(struct batch_item *const *all, int count)
 static void mark_stored(const struct batch_item *b)
 {
     b->request->stored = true;
+    b->request->ran_separately =
+        b->item.functions != FUNCTIONS_NONE || item_needs_own_statement(&b->item);
     b->request->tries = 1;
     item_result(&b->item, &b->request->result);
 }

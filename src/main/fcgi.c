@@ -102,6 +102,7 @@ int main(void)
                                    .has_work = has_work,
                                    .work = work,
                                    .idle = idle,
+                                   .defer_ms = responder_defer_ms,
                                    .assistants = &responder_assistants,
                                    .self = rx};
     int code;

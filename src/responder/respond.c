@@ -24,6 +24,7 @@
 #include "provider/reply.h"
 #include "report.h"
 #include "sites/breaker.h"
+#include "sites/pool.h"
 #include "sites/sites.h"
 #include "store_or_spool.h"
 
@@ -217,6 +218,8 @@ static void add_pending(struct responder *responder, const struct request *r)
     if (responder->pending == 0 || limit < responder->pending_limit)
         responder->pending_limit = limit;
     responder->pending++;
+    if (limit == 1 || responder->site_changed || r->body.len >= HTTP_JOIN_MAX)
+        pool_note_separate_work();
 }
 
 static enum status find_site_and_verify(struct responder *responder, struct request *r)
@@ -235,6 +238,8 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
     struct responder *responder = self;
     struct request *r;
 
+    if (responder->pending == 0)
+        pool_begin_batch();
     buf_init(&reply->body, REPLY_BODY_MAX);
     if (!http_method_is(request, "POST") && serve_other_method(responder, request, reply))
         return NULL;
@@ -348,6 +353,8 @@ bool responder_finish(void *self, void *taken, bool may_block)
     struct responder *responder = self;
     struct request *r = taken;
 
+    if (r->gathered && (!r->stored || r->ran_separately))
+        pool_note_separate_work();
     if (!r->stored) {
         if (!may_block)
             return false;
@@ -398,7 +405,17 @@ int responder_idle(void *self, bool supervised)
 {
     struct responder *responder = self;
 
+    pool_end_batch();
     return sites_idle(responder->sites, supervised);
+}
+
+int responder_defer_ms(void *self UNUSED)
+{
+    const int ms = pool_defer_ms();
+
+    if (ms == 0)
+        pool_expect_batch();
+    return ms;
 }
 
 void responder_end(struct responder *responder)

@@ -5,8 +5,8 @@
 #include "common/log.h"
 #include "http/http.h"
 #include "inbox/request.h"
-#include "pool.h"
 #include "postgres/db_place.h"
+#include "sites/pool.h"
 
 #include <stdio.h>
 

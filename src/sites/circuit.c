@@ -1,7 +1,7 @@
 #include "sites/circuit.h"
 
 #include "common/shared_map.h"
-#include "pool.h"
+#include "sites/pool.h"
 
 #include <stdatomic.h>
 

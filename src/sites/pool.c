@@ -1,4 +1,4 @@
-#include "pool.h"
+#include "sites/pool.h"
 
 #include "common/clock.h"
 #include "common/shared_map.h"
@@ -15,6 +15,9 @@ enum {
     STALL_MAX_MS = 60000 /* an older stall is that of a killed process whose pid was reused */
 };
 
+/* See pool_defer_ms. */
+enum { BATCHING_PROCESSES = 2, QUICK_MS = 10, SEPARATE_WORK_MS = 1000 };
+
 /* The layouts of these two structs are the format of the shared map "pool", which processes of
  * different releases may use at the same time. */
 struct member {
@@ -22,7 +25,9 @@ struct member {
     _Atomic uint64_t pool;   /* identifies the listening socket; 0: plain CGI */
     _Atomic uint64_t serves; /* its only site, SEVERAL, or 0 before the first */
     _Atomic uint64_t stalled_on;
-    _Atomic int64_t stalled_at; /* 0: not stalled */
+    _Atomic int64_t stalled_at;     /* 0: not stalled */
+    _Atomic int64_t quick_batch_at; /* when it began a batch that it expects to be quick; 0: none */
+    _Atomic int64_t separate_work_at;
 };
 
 struct board {
@@ -32,6 +37,8 @@ struct board {
 
 static struct member *self; /* NULL: not listed */
 static uint64_t own_pool;
+static int64_t batch_began; /* 0: this process is between batches */
+static bool last_batch_was_quick;
 
 static struct board *board(void)
 {
@@ -120,6 +127,64 @@ bool pool_has_queue(void)
     struct pollfd listener = {0, POLLIN, 0};
 
     return poll(&listener, 1, 0) > 0;
+}
+
+void pool_expect_batch(void)
+{
+    if (self != NULL && last_batch_was_quick)
+        self->quick_batch_at = pool_now();
+}
+
+void pool_begin_batch(void)
+{
+    pool_end_batch();
+    pool_expect_batch();
+    batch_began = pool_now();
+}
+
+void pool_end_batch(void)
+{
+    if (batch_began != 0)
+        last_batch_was_quick = pool_is_recent(batch_began, QUICK_MS);
+    batch_began = 0;
+    if (self != NULL)
+        self->quick_batch_at = 0;
+}
+
+void pool_note_separate_work(void)
+{
+    if (self != NULL)
+        self->separate_work_at = pool_now();
+}
+
+/* If every idle process accepted at once, a burst would be split into batches of one or two, which
+ * cost PostgreSQL twice as much for each event. So the others wait while two processes are in quick
+ * batches: one can then read requests while the other commits.
+ *
+ * A batch counts for only QUICK_MS, so a process that is slow, hung or killed delays nobody for
+ * longer. Work that gains nothing from a batch needs all processes, so nobody waits while the pool
+ * has had any within SEPARATE_WORK_MS. */
+int pool_defer_ms(void)
+{
+    const struct member *members = board()->members;
+    const int64_t now = pool_now();
+    int64_t oldest = now;
+    int batching = 0;
+
+    for (const struct member *m = members; m < members + MEMBERS && m->pid != 0; m++) {
+        const int64_t began = m->quick_batch_at;
+
+        if (m->pool != own_pool)
+            continue;
+        if (pool_is_recent(m->separate_work_at, SEPARATE_WORK_MS))
+            return 0;
+        if (!pool_is_recent(began, QUICK_MS))
+            continue;
+        batching++;
+        if (began < oldest)
+            oldest = began;
+    }
+    return batching >= BATCHING_PROCESSES ? QUICK_MS - (int)(now - oldest) : 0;
 }
 
 void pool_stall(uint64_t circuit)

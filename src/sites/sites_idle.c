@@ -2,8 +2,8 @@
 #include "site_cache.h"
 
 #include "common/clock.h"
-#include "pool.h"
 #include "sites/breaker.h"
+#include "sites/pool.h"
 #include "spool/spool.h"
 
 #include <limits.h>

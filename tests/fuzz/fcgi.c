@@ -24,6 +24,11 @@ bool stop_requested(void)
     return served;
 }
 
+bool stop_wait(int fd UNUSED, int timeout_ms UNUSED)
+{
+    return false;
+}
+
 bool stop_wait_exclusive(int fd UNUSED, int timeout_ms UNUSED)
 {
     served = true;

@@ -1,10 +1,11 @@
 /* pool.h: what the responders of one user know about each other: which processes share a listening
- * socket (a pool), whether they serve several sites, and which of them wait for a database. Plain
- * CGI processes count as one pool that is never shared. Nothing is locked: a race can
- * at worst end one wait too early or too late. */
+ * socket (a pool), whether they serve several sites, which of them are storing a batch, and which
+ * wait for a database. Plain CGI processes count as one pool that is never shared. Nothing is
+ * locked: a race can at worst end one wait too early or too late. */
 #ifndef HOOKONCE_POOL_H
 #define HOOKONCE_POOL_H
 
+#include "common/compiler.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -16,6 +17,19 @@ void pool_serve(uint64_t site);
 bool pool_is_shared(void);
 /* Returns whether a connection waits to be accepted. */
 bool pool_has_queue(void);
+
+/* Tells the others that this process is about to accept a connection. A web server may send the
+ * request itself a moment later, and that would be time enough for all of them to accept one. */
+void pool_expect_batch(void);
+/* Mark the start and the end of this process's work on a batch, which may be a single request. A
+ * start also ends the batch before it. */
+void pool_begin_batch(void);
+void pool_end_batch(void);
+/* Notes a request that a larger batch would not make cheaper, such as one with an SQL handler. */
+void pool_note_separate_work(void);
+/* Returns for how many milliseconds this process should leave waiting requests to other processes,
+ * which are about to take them as a batch. 0: it should accept them. */
+int pool_defer_ms(void) MUST_CHECK;
 
 /* Mark the start and the end of a stall: a wait of DB_STALL_MS or more for a database. circuit:
  * the key (circuit.h) of the work that waits. */
