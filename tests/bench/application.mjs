@@ -50,11 +50,14 @@ function inTransaction(guard) {
   };
 }
 
-// Responds once a job is stored. Workers complete a batch of jobs in the transaction of their effects.
-async function withPgBoss() {
+// Responds once a job is stored. Workers complete up to batchSize jobs in the transaction of their effects.
+// With one job, pg-boss pauses between two fetches unless its cached statistics show a backlog, so these are refreshed every second.
+async function withPgBoss(batchSize) {
   const { PgBoss } = await import("pg-boss");
-  const boss = new PgBoss({ connectionString, max: 12 }).on("error", console.error);
-  const workers = { batchSize: 20, localConcurrency: 4, pollingIntervalSeconds: 0.5, transactional: true, burstWhenBatchFull: true };
+  const statistics = batchSize === 1 ? { superviseIntervalSeconds: 1, monitorIntervalSeconds: 1, queueCacheIntervalSeconds: 1 } : {};
+  const burst = batchSize === 1 ? { burstWhenReadyExceeds: 1 } : { burstWhenBatchFull: true };
+  const boss = new PgBoss({ connectionString, max: 12, ...statistics }).on("error", console.error);
+  const workers = { batchSize, localConcurrency: 4, pollingIntervalSeconds: 0.5, transactional: true, ...burst };
   await boss.start();
   await boss.createQueue("events");
   await boss.work("events", workers, async (jobs, transaction) => {
@@ -86,7 +89,8 @@ const accept = await {
   hookonce: withPackage,
   hookonce_once: () => inTransaction("SELECT hookonce_once('app', $1) AS first"),
   "no-queue": () => inTransaction("INSERT INTO seen VALUES ($1) ON CONFLICT DO NOTHING RETURNING true AS first"),
-  "pg-boss": withPgBoss,
+  "pg-boss": () => withPgBoss(20),
+  "pg-boss-single": () => withPgBoss(1),
   dbos: withDbos,
 }[route]();
 

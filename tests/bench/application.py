@@ -1,6 +1,7 @@
 """From the provider's request to a row that a Node application commits exactly once: through hookonce, with pg-boss,
-with DBOS, and without a queue. Prints medians of alternating runs on a private PostgreSQL that flushes its commits.
-    [B=BUILD] python3 tests/bench/application.py [--rounds N] [--events N] [--warm-up N] [--idle-events N] [--only ROUTE...] [--baseline BUILD]
+with DBOS, and without a queue. Each event is about another customer. Prints medians of alternating runs on a private PostgreSQL
+that flushes its commits.
+    [B=BUILD] python3 tests/bench/application.py [--rounds N] [--events N] [--warm-up N] [--idle-events N] [--only CASE...] [--baseline BUILD]
 """
 import collections
 import contextlib
@@ -20,13 +21,18 @@ from bench import HERE, PATH, Responders, cpu, sh
 CONNECTIONS, RESPONDERS = 16, 2
 PG = "pg@8.23.1"
 PACKAGE = pathlib.Path(hook.ROOT, "src/sdk/node")
+PG_BOSS = "pg-boss@12.38.0"
 # The routes of application.mjs, with their packages.
-ROUTES = {"hookonce": [PG], "hookonce_once": [PG], "pg-boss": [PG, "pg-boss@12.38.0"],
+ROUTES = {"hookonce": [PG], "hookonce_once": [PG], "pg-boss": [PG, PG_BOSS], "pg-boss-single": [PG, PG_BOSS],
           "dbos": [PG, "@dbos-inc/dbos-sdk@4.27.6", "@dbos-inc/knex-datasource@4.5.13", "knex@3.3.0"], "no-queue": [PG]}
+# The cases in which hookonce is in front of the application: their route, and their forward's further keys.
+FORWARDED = {"hookonce": ("hookonce", ""), "hookonce-16": ("hookonce", "concurrency = 16"), "hookonce-1": ("hookonce", "concurrency = 1"),
+             "hookonce_once": ("hookonce_once", "")}
+CASES = *FORWARDED, *(route for route in ROUTES if route not in FORWARDED)
 # effects has no unique key, so that a second effect shows.
 TABLES = ("CREATE TABLE seen (id text PRIMARY KEY);"
           "CREATE TABLE effects (n serial, event_id text, amount bigint, at timestamptz DEFAULT clock_timestamp())")
-FORWARD = "builtin_handlers = off\nforward = app\n[sink app]\ntype = http\nurl = http://127.0.0.1:%d%s\nonce = on\nconcurrency = 16\n"
+FORWARD = "builtin_handlers = off\nforward = app\n[forward app]\nurl = http://127.0.0.1:%d%s\nonce = on\n%s\n"
 
 Result = collections.namedtuple("Result", "rate programs_ms postgres_ms response_ms idle_ms")
 
@@ -39,7 +45,7 @@ def signs_keys(build):
 class Run:
     """One route on a new database. build is hookonce's build directory if hookonce is in front of the application."""
 
-    def __init__(self, stack, server, route, build):
+    def __init__(self, stack, server, route, keys, build):
         self.server, self.stack, self.sent, self.programs = server, stack, 0, []
         self.db = stack.enter_context(contextlib.closing(hook.Database(migrate=False, server=server.url)))
         self.url = "postgresql://postgres@127.0.0.1:%d/%s" % (server.port, self.db.name)
@@ -51,15 +57,15 @@ class Run:
                    HOOKONCE_PACKAGE=str(PACKAGE / "index.mjs"), HOOKONCE_SECRET=hook.SECRET if build and signs_keys(build) else "")
         self.wait_for(lambda: hook.listens(self.port), "the application")
         if build:
-            self.start_hookonce(build)
+            self.start_hookonce(build, keys)
         self.db.sql("CHECKPOINT")
 
     def start(self, command, stderr, **env):
         self.programs.append(deployment.start(self.stack, command, env={"PATH": os.environ["PATH"], "HOME": hook.NOWHERE, **env}, stderr=stderr))
 
-    def start_hookonce(self, build):
+    def start_hookonce(self, build, keys):
         sh(build + "/hookonce", "migrate", "--database", self.url)
-        web = Responders(build + "/hookonce.fcgi", RESPONDERS, self.url, FORWARD % (self.port, PATH), web=True)
+        web = Responders(build + "/hookonce.fcgi", RESPONDERS, self.url, FORWARD % (self.port, PATH, keys), web=True)
         self.stack.callback(web.stop)
         self.programs += web.all
         self.port = int(web.to[0].split(":")[1])
@@ -106,9 +112,9 @@ class Run:
         assert int(rows) == int(events) == self.sent, "%d events were acknowledged, but there are %s effects of %s events" % (self.sent, rows, events)
 
 
-def measure(server, route, build, args):
+def measure(server, route, keys, build, args):
     with contextlib.ExitStack() as stack:
-        run = Run(stack, server, route, build)
+        run = Run(stack, server, route, keys, build)
         run.under_load(args.warm_up)
         result = Result(*run.under_load(args.events), statistics.median(run.idle_delay_ms() for _ in range(args.idle_events)))
         if build:
@@ -118,18 +124,20 @@ def measure(server, route, build, args):
 
 
 def print_row(name, result, file=sys.stdout):
-    print("%-13s %9.0f %14.2f %16.2f %13.1f %15.1f" % (name, *result), file=file, flush=True)
+    print("%-23s %9.0f %14.2f %16.2f %13.1f %15.1f" % (name, *result), file=file, flush=True)
 
 
 def report(runs):
     medians = {name: Result(*map(statistics.median, zip(*results))) for name, results in runs.items()}
     print("\nMedians, with Node %s. No event was lost or applied twice." % sh("node", "--version").strip())
-    print("route         effects/s  programs' CPU  PostgreSQL's CPU  response ms   idle delay ms\n%42s %16s" % ("ms/event", "ms/event"))
+    print("case                    effects/s  programs' CPU  PostgreSQL's CPU  response ms   idle delay ms\n%48s %16s" % ("ms/event", "ms/event"))
     for name, result in medians.items():
         print_row(name, result)
-    if ours := medians.pop("hookonce", None):
-        for name, other in medians.items():
-            print("hookonce relative to %-14s rate %.2f, idle delay %.2f" % (name + ":", ours.rate / other.rate, ours.idle_ms / other.idle_ms))
+    others = [name for name in medians if name not in FORWARDED]
+    for name in medians:
+        if name in FORWARDED and others:
+            ratios = ("%.2f times that of %s" % (medians[name].rate / medians[other].rate, other) for other in others)
+            print("The rate of %s is %s." % (name, "; ".join(ratios)))
 
 
 def main():
@@ -138,11 +146,13 @@ def main():
     parser.add_argument("--events", type=deployment.at_least(CONNECTIONS), default=2000, help="sent over %d connections in each run" % CONNECTIONS)
     parser.add_argument("--warm-up", type=deployment.at_least(CONNECTIONS), default=6000, help="events before those, for Node's compiler")
     parser.add_argument("--idle-events", type=deployment.at_least(1), default=5, help="sent one by one in each run")
-    parser.add_argument("--only", choices=ROUTES, nargs="+", default=ROUTES)
+    parser.add_argument("--only", choices=CASES, nargs="+", default=CASES)
     args = parser.parse_args()
-    cases = {route: (route, hook.BUILD if route.startswith("hookonce") else None) for route in args.only}
-    if args.baseline:
-        cases["baseline"] = "hookonce", args.baseline
+    cases = {}
+    for name in args.only:
+        cases[name] = (*FORWARDED[name], hook.BUILD) if name in FORWARDED else (name, "", None)
+        if args.baseline and name in FORWARDED:
+            cases[name + ", baseline"] = *FORWARDED[name], args.baseline
     subprocess.run([hook.TESTS + "/packages.sh", "lighttpd"], check=True)
     runs = {name: [] for name in cases}
     with deployment.cleanup_stack() as stack:

@@ -72,7 +72,7 @@ class Site:
         self.db.session.close()
         url = self.db.url + " user=me password=secret sslmode=verify-full" * bool(setup.cas)
         conf = pathlib.Path(ARCHIVE_CONF).read_text().replace("\ndatabase =", "\ndatabase = " + url).replace("\nsecret =", "\nsecret = " + hook.SECRET)
-        self.env = self.server.site(conf + "builtin_handlers = off\nforward = %s\nconcurrency = 1\n" % self.application.url if setup.forwards else conf)
+        self.env = self.server.site(conf + "builtin_handlers = off\nforward = %s\n" % self.application.url if setup.forwards else conf)
         self.env["SSL_CERT_FILE"] = cas = "%s/%s" % (tls.dir, setup.cas or "one")
         self.command, self.forwards = [build + "/hookonce.fcgi"] if build else PHP, setup.forwards
         if build is None:

@@ -24,14 +24,18 @@ def sample_event(**changes):
     return json.dumps({**event, **changes}, separators=(",", ":")).encode()
 
 
-def send_load(port, count, connections, reconnects=False):
+def tool(name):
+    """The path of a benchmark's helper program. If the measured build lacks it, it is built in this checkout."""
+    if os.path.exists(hook.BUILD + "/" + name):
+        return hook.BUILD + "/" + name
+    sh("make", "-s", "-C", hook.ROOT, "B=build", "build/" + name)
+    return hook.ROOT + "/build/" + name
+
+
+def send_load(port, count, connections, reconnects=False, mode="new"):
     """Delivers new events, all of which must be acknowledged. Returns what load.c prints.
-    reconnects: each request opens a connection of its own."""
-    program = hook.BUILD + "/load"
-    if not os.path.exists(program):  # an older build is being measured
-        sh("make", "-s", "-C", hook.ROOT, "B=build", "build/load")
-        program = hook.ROOT + "/build/load"
-    load = json.loads(sh(program, "-n", str(count), "-c", str(connections), *["-o"] * reconnects, "-e", "/dev/stdin",
+    reconnects: each request opens a connection of its own. mode: see load.c."""
+    load = json.loads(sh(tool("load"), "-n", str(count), "-c", str(connections), "-m", mode, *["-o"] * reconnects, "-e", "/dev/stdin",
                          "127.0.0.1:%d" % port, PATH, input=sample_event().decode()))
     assert load["good"] == count, load
     return load
@@ -109,8 +113,8 @@ class Server:
 
 
 def forward_to(receiver):
-    """The keys of an endpoint that only forwards. A baseline may have another default concurrency."""
-    return "builtin_handlers = off\nforward = http://127.0.0.1:%d/\nconcurrency = 1\n" % receiver.port
+    """The keys of an endpoint that only forwards."""
+    return "builtin_handlers = off\nforward = http://127.0.0.1:%d/\n" % receiver.port
 
 
 def check_forwards(db, receiver, event_ids):

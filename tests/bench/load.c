@@ -1,5 +1,6 @@
 /* A load generator: N signed invoice.paid events over C connections at once, each sent when the
  * one before it on its connection was answered. All are made and signed before the clock runs.
+ * Each event has its own invoice, customer and subscription, so no two are related.
  *   load -n N -c C [-o] [-m MODE] [-r SEED] [-k SECRET] [-e FILE] HOST:PORT PATH
  *   load ... SOCKET PATH          FastCGI straight to a Unix socket, a connection for each
  * MODE: new; forged; repeat, the same hundred events again and again; ignored; bound, the type of
@@ -31,7 +32,8 @@ enum {
     BODY_MAX = 60000,
     REPEATED = 100,
     TENANTS = 16,
-    ID = 24
+    ID = 24,
+    PLACES_MAX = 16
 };
 
 static struct {
@@ -41,8 +43,10 @@ static struct {
     bool fastcgi, reconnects;
     struct sockaddr_storage peer;
     socklen_t peer_len;
-    char body[BODY_MAX]; /* with places for the event's and the invoice's id */
-    char *type;          /* in body */
+    char body[BODY_MAX];
+    char *ids[PLACES_MAX]; /* the places in body that get new ids for each event */
+    int id_count;
+    char *type; /* in body */
     size_t len;
 } load = {.count = 1000, .connections = 1, .mode = "new", .secret = "whsec_test_secret"};
 
@@ -174,7 +178,7 @@ static const char *type_of(int n)
 }
 
 /* The n-th request into to. */
-static size_t make(char *to, int n, uint64_t seed, char *event_id, char *invoice_id)
+static size_t make(char *to, int n, uint64_t seed)
 {
     char stamp[24], signature[128];
     unsigned char mac[DIGEST_MAX];
@@ -188,8 +192,8 @@ static size_t make(char *to, int n, uint64_t seed, char *event_id, char *invoice
     if (strcmp(load.mode, "tenants") == 0)
         load.path[strlen(load.path) - 1] = (char)('a' + n % TENANTS);
     memcpy(load.type, type_of(n), strlen(type_of(n)));
-    write_id(event_id, seed * 1000003 + (uint64_t)n * 2);
-    write_id(invoice_id, seed * 1000003 + (uint64_t)n * 2 + 1);
+    for (int i = 0; i < load.id_count; i++)
+        write_id(load.ids[i], seed * 1000003 + (uint64_t)n);
     if (digest_hmac(DIGEST_SHA256, load.secret, strlen(load.secret),
                     (struct digest_part[]){{stamp, (size_t)len}, {".", 1}, {load.body, load.len}},
                     3, mac) != ST_OK)
@@ -203,31 +207,33 @@ static size_t make(char *to, int n, uint64_t seed, char *event_id, char *invoice
     return load.fastcgi ? write_fastcgi(to, signature) : write_http(to, signature);
 }
 
-/* Room for an id behind the first "id": "…" from a place on; the text there is made longer. */
-static char *place(const char *prefix, char *from)
+/* Notes the place of each id that differs between events, and makes it ID characters long. */
+static void find_ids(void)
 {
-    char mark[16], *at;
+    static const char *const prefixes[] = {"\"evt_", "\"in_", "\"cus_", "\"sub_"};
 
-    snprintf(mark, sizeof(mark), "\"%s", prefix);
-    at = strstr(from, mark);
-    if (at == NULL)
+    for (char *at = load.body; *at != '\0' && load.id_count < PLACES_MAX; at++) {
+        for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
+            if (strncmp(at, prefixes[i], strlen(prefixes[i])) != 0)
+                continue;
+            at += strlen(prefixes[i]);
+            memmove(at + ID, strchr(at, '"'), strlen(strchr(at, '"')) + 1);
+            memset(at, 'x', ID);
+            load.ids[load.id_count++] = at;
+        }
+    }
+    if (load.id_count < 2)
         die("the event has no ids");
-    at += strlen(mark);
-    memmove(at + ID, strchr(at, '"'), strlen(strchr(at, '"')) + 1);
-    memset(at, 'x', ID);
-    return at;
 }
 
 static void make_all(const char *file, uint64_t seed)
 {
     FILE *f = fopen(file, "r");
-    char *event_id, *invoice_id;
 
-    if (f == NULL || fread(load.body, 1, BODY_MAX - 2 * ID - 1, f) == 0)
+    if (f == NULL || fread(load.body, 1, BODY_MAX - PLACES_MAX * ID - 1, f) == 0)
         die(file);
     fclose(f);
-    event_id = place("evt_", load.body);
-    invoice_id = place("in_", load.body);
+    find_ids();
     load.type = strstr(load.body, "invoice.paid");
     if (load.type == NULL)
         die("the event is no invoice.paid");
@@ -236,7 +242,7 @@ static void make_all(const char *file, uint64_t seed)
     if (requests == NULL)
         die("memory");
     for (int n = 0; n < load.count; n++)
-        request_len = make(requests + request_len * (size_t)n, n, seed, event_id, invoice_id);
+        request_len = make(requests + request_len * (size_t)n, n, seed);
 }
 
 static void open_connection(struct connection *c, int epoll)

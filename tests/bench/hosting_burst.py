@@ -1,10 +1,10 @@
 """A billing run on shared hosting, without cron: the archive as plain CGI under Apache, beside receiver.php under PHP-FPM.
 Needs root and make dist.
-    [B=BUILD] python3 tests/bench/burst.py [--events N] [--senders N] [--connections N] [--baseline BUILD]
+    [B=BUILD] python3 tests/bench/hosting_burst.py [--events N] [--senders N] [--connections N] [--distances MS...] [--baseline BUILD]
 
 The database is 20 or 80 ms away, over TLS with SCRAM. The application takes 50 ms or a second for each event: as the
-route of the archive's forward, which sends one event at a time, or as a pause in receiver.php. The bursts arrive one
-after another, but those with the slow route go on being forwarded meanwhile, which costs little CPU time.
+route of the archive's forward, or as a pause in receiver.php. The bursts arrive one after another, but those with
+the slow route go on being forwarded meanwhile, which costs little CPU time.
 A run fails if an event is left waiting or is sent twice, or if several processes outlast drain.
 The round trips of a single event are counted first. --baseline applies only to those.
 """
@@ -160,11 +160,11 @@ def run_php(host: Host, ms: int, route_seconds: float, events: int, senders: int
     return Result(seconds, seconds)
 
 
-def run_bursts(host: Host, events: int, senders: int) -> dict[tuple[int, float, str], Result]:
+def run_bursts(host: Host, events: int, senders: int, distances_ms: list[int]) -> dict[tuple[int, float, str], Result]:
     results, watched = {}, {}
     with concurrent.futures.ThreadPoolExecutor() as watchers:
         for route_seconds in SLOW_SECONDS, QUICK_SECONDS:
-            for ms in DISTANCES_MS:
+            for ms in distances_ms:
                 site = Archive(host, archive(hook.BUILD), ms, route_seconds)
                 site.receive(events, senders)
                 watched[ms, route_seconds, "the archive"] = watcher = watchers.submit(site.finish)
@@ -188,6 +188,7 @@ def main() -> None:
     parser.add_argument("--events", type=deployment.at_least(1), default=200)
     parser.add_argument("--senders", type=deployment.at_least(1), default=20, help="requests at a time")
     parser.add_argument("--connections", type=deployment.at_least(1), default=25, help="the limit of the archive's role")
+    parser.add_argument("--distances", type=deployment.at_least(1), nargs="+", default=DISTANCES_MS, help="round trips to the database, in ms")
     args = parser.parse_args()
     if os.getuid() != 0:
         parser.error("only root can start the shipped configurations")
@@ -198,7 +199,7 @@ def main() -> None:
         for name, build in deployment.builds(args).items():
             trips = Archive(host, archive(build), min(DISTANCES_MS), QUICK_SECONDS).round_trips()
             print("Round trips of a single event and its forward, %s: %d" % (name, trips), flush=True)
-        report(run_bursts(host, args.events, args.senders))
+        report(run_bursts(host, args.events, args.senders, args.distances))
 
 
 if __name__ == "__main__":
