@@ -218,7 +218,8 @@ struct conf_sink {
     int timeout_ms;
     int max_attempts;      /* before a delivery is dead-lettered; 0: the dispatcher decides */
     int concurrency;       /* limit on attempts in one process */
-    bool takes_turns;      /* that limit is 1, and holds across all processes */
+    bool takes_turns;      /* that limit holds across all processes: see outbox/queue/turns.h */
+    bool shares_turns;     /* unrelated events share a turn; otherwise a turn is one attempt */
     bool has_soft_limit;   /* attempts that hang stop counting towards it */
     struct conf_rate rate; /* limit on attempts, across all dispatchers */
     const char *written_ca_file;

@@ -357,19 +357,23 @@ static void complete_order(struct conf_reader *r, struct conf_sink *sink)
         inherited != NULL && sink->order != NULL && strcmp(sink->order, inherited) == 0;
 }
 
-/* A route is not written for a backlog that arrives at once, so it gets one event at a time. Other
- * sinks without the key get a limit for each process, which is soft for requests. */
+/* A route is not written for a backlog that arrives at once, so it takes turns: it gets one event
+ * at a time, unless the endpoint can tell which are unrelated. Other sinks without the key get a
+ * limit for each process, which is soft for requests. */
 static void complete_concurrency(struct conf_sink *sink)
 {
     const bool http = sink->type == SINK_HTTP;
 
-    if (sink->concurrency == 0 && http && sink->forwarded != NULL)
-        sink->concurrency = 1;
-    sink->takes_turns = sink->concurrency == 1;
-    if (sink->concurrency > 0)
-        return;
-    sink->concurrency = sink->type == SINK_EXEC ? 1 : CONF_CONCURRENCY;
-    sink->has_soft_limit = http;
+    if (sink->concurrency > 0) {
+        sink->takes_turns = sink->concurrency == 1;
+    } else if (http && sink->forwarded != NULL) {
+        sink->takes_turns = true;
+        sink->shares_turns = sink->forwarded->related != NULL;
+        sink->concurrency = sink->shares_turns ? CONF_CONCURRENCY : 1;
+    } else {
+        sink->concurrency = sink->type == SINK_EXEC ? 1 : CONF_CONCURRENCY;
+        sink->has_soft_limit = http;
+    }
 }
 
 /* A filter for the types of a list's elements would silently drop every list. */
@@ -470,7 +474,7 @@ static void note_shared_turn(struct conf_reader *r, const struct conf_endpoint *
     for (int i = 0; e->has_tenants && i < e->forwards.count; i++) {
         const struct conf_sink *sink = e->forwards.sinks[i];
 
-        if (!sink->takes_turns)
+        if (!sink->takes_turns || sink->shares_turns)
             continue;
         snprintf(note, sizeof(note),
                  "[%s %s] sends one event at a time for all tenants together, so one tenant's slow "

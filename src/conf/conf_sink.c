@@ -184,6 +184,17 @@ static void show_url(const struct conf_target *t, struct buf *out)
         buf_text(out, has_credentials(url) ? CONF_MASK : url);
 }
 
+static const struct conf_word default_concurrency[] = {{"auto", 0}, {NULL, 0}};
+
+/* No number means the same as a shared turn. */
+static void show_concurrency(const struct conf_target *t, struct buf *out)
+{
+    if (t->sink->shares_turns)
+        buf_text(out, "auto");
+    else if (t->sink->concurrency > 0)
+        buf_format(out, "%d", t->sink->concurrency);
+}
+
 /* Returns the period of a rate in milliseconds, given the text after its number; 0: invalid. */
 static int rate_period(const char *text)
 {
@@ -342,8 +353,9 @@ const struct conf_key conf_sink_keys[] = {
      .wrong = "must be a duration from 100ms to 1h", .job = JOB_SEND,
      .help = "time limit for one attempt (forward to a URL: 60s)"},
     {CONF_SINK, "concurrency", CONF_NUMBER, IN_SINK(concurrency), NULL, 1, CONF_CONCURRENCY_MAX,
-     .wrong = "must be a number from 1 to 256", .job = JOB_SEND,
-     .help = "attempts at the same time (16; forward to a URL, exec: 1)"},
+     .words = default_concurrency, .show = show_concurrency, .job = JOB_SEND,
+     .wrong = "must be auto, or a number from 1 to 256",
+     .help = "attempts at the same time (auto: unrelated forwards, or 16 messages)"},
     {CONF_SINK, "max_attempts", CONF_NUMBER, IN_SINK(max_attempts), NULL, 1, CONF_ATTEMPTS_MAX,
      .wrong = "must be a number from 1 to 1000", .job = JOB_SEND,
      .help = "attempts before dead-lettering (100, or dispatch --max-attempts)"},

@@ -347,6 +347,8 @@ const char *conf_set(const struct conf_key *key, struct conf_target *t, const ch
     case CONF_RETENTION:
         return set_retention(key, t, value, at);
     case CONF_NUMBER:
+        if (key->words != NULL && parse_word(key->words, value, at))
+            return NULL;
         return parse_number(key, value, at) ? NULL : key->wrong;
     case CONF_SIZE:
         return parse_size(key, value, at) ? NULL : key->wrong;
@@ -419,7 +421,9 @@ void conf_show(const struct conf_key *key, const struct conf_target *t, struct b
         break;
     case CONF_SECONDS:
     case CONF_NUMBER:
-        if (*(const int *)at > 0)
+        if (key->show != NULL)
+            key->show(t, out);
+        else if (*(const int *)at > 0)
             buf_format(out, "%d", *(const int *)at);
         break;
     case CONF_RETENTION:

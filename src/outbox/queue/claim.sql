@@ -1,5 +1,5 @@
 -- The notes at the top of sink_queue.sql apply here too.
--- import: outbox/queue/sink_queue.sql
+-- import: outbox/queue/related.sql
 
 -- part: claim_tenants
 -- The tenants for which the sink "wanted" has deliveries in the state of_state, and that are neither held nor paused. They form
@@ -26,9 +26,17 @@ FROM hookonce_queue AS q
 WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state, tenant) = (wanted.name, of_state, open.tenant)
   AND available_at <= now()
 
+-- part: claim_candidates
+-- The due deliveries from the position "start" on that may be attempted. Further conditions and the order follow.
+SELECT ctid AS row_version, available_at AS due_at, lease_token AS lost_token, message_id, tenant, related,
+       coalesce(waiting_since, available_at) AS arrived_at, state = 'pending' AS is_untried
+  -- include: claim_due
+  AND (available_at, message_id) > (after_at, start.after_id) AND attempts < (wanted.options ->> 'max_attempts')::integer
+
 -- part: claim_tier
 -- Locks the first due deliveries in a tier of a sink, tenant by tenant. The tier's cursor has a time only for the empty
 -- tenant. With tier.newest, only a tenant's newest delivery is taken.
+-- At a sink that shares turns, untried deliveries are only read, because most of them may have to wait.
 SELECT of_tenant.*
   FROM unnest(tier.states) AS of_state, LATERAL (
          -- include: claim_tenants
@@ -42,16 +50,23 @@ SELECT of_tenant.*
        (SELECT available_at, message_id - 1
           -- include: claim_due
           AND tier.newest ORDER BY available_at DESC, message_id DESC LIMIT 1)) AS start (after_at, after_id), LATERAL (
-       SELECT ctid AS row_version, available_at AS due_at, lease_token AS lost_token
-         -- include: claim_due
-         AND (available_at, message_id) > (after_at, start.after_id) AND attempts < (wanted.options ->> 'max_attempts')::integer
+       SELECT * FROM (
+         -- include: claim_candidates
+         AND NOT (wanted.shares AND of_state = 'pending')
          AND CASE
              WHEN order_key IS NOT NULL AND
                   -- include: sink_queue_overtaken
              THEN false
              -- FOR UPDATE skips the message while an application's transaction that called hookonce_once is open.
              ELSE (SELECT true FROM outbox WHERE id = q.message_id FOR UPDATE SKIP LOCKED) END
-        ORDER BY available_at, message_id LIMIT tier.most FOR NO KEY UPDATE OF q SKIP LOCKED) AS of_tenant
+         ORDER BY available_at, message_id LIMIT tier.most FOR NO KEY UPDATE OF q SKIP LOCKED) AS locked
+       UNION ALL (
+         -- include: claim_candidates
+         AND wanted.shares AND of_state = 'pending'
+         AND (order_key IS NOT NULL AND
+              -- include: sink_queue_overtaken
+             ) IS NOT TRUE
+         ORDER BY available_at, message_id LIMIT tier.most)) AS of_tenant
  LIMIT tier.most
 
 -- name: sink_queue_claim
@@ -59,29 +74,42 @@ SELECT of_tenant.*
 --   $sinks     {sink: {most, max_attempts, lease_ms, tiers: [{states, most, newest, served, and the members of its struct sink_cursor}]}}
 --              A tier has the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
 --              served is the tenant that the tier has served last, or "".
---              A sink that takes turns gets its tiers from turns_decide, under its number.
+--              A sink that takes turns gets its tiers, and a lower most, from turns_decide, under its number. If it shares
+--              them, the tiers are read up to its "window", and related.sql chooses among these deliveries.
 --   $forwards  {sink: the endpoint that forwards to it, or ""}
 -- Returns the CLAIM_ columns of attempt.h.
 WITH held AS (
   -- include: sink_queue_held
 ), wanted AS (
-  SELECT * FROM jsonb_each($sinks) AS given (name, options)
+  SELECT *, options ? 'window' AS shares FROM jsonb_each($sinks) AS given (name, options)
    WHERE name NOT IN (TABLE held)
      AND name NOT IN (SELECT key FROM jsonb_each_text($forwards) JOIN hookonce_pauses ON endpoint = value)
 ), due AS (
-  SELECT of_sink.*, (options ->> 'lease_ms')::float8 AS lease_ms FROM wanted, LATERAL (
-    SELECT of_tier.*
-      FROM jsonb_to_recordset(coalesce(options -> 'tiers', nullif(current_setting('hookonce.tiers_' || (options ->> 'number'), true), '')::jsonb))
-           AS tier (states text[], most integer, newest boolean, served text, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
-             -- include: claim_tier
-           ) AS of_tier
-     LIMIT (options ->> 'most')::integer) AS of_sink
+  SELECT of_sink.*, (options ->> 'lease_ms')::float8 AS lease_ms, shares FROM wanted, LATERAL (
+    SELECT options || coalesce(nullif(current_setting('hookonce.turn_' || (options ->> 'number'), true), ''), '{}')::jsonb OFFSET 0
+  ) AS settings (decided), LATERAL (
+    WITH line AS MATERIALIZED (
+      SELECT *, row_number() OVER () AS place FROM (
+        SELECT of_tier.*
+          FROM jsonb_to_recordset(decided -> 'tiers')
+               AS tier (states text[], most integer, newest boolean, served text, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
+                 -- include: claim_tier
+               ) AS of_tier
+         LIMIT coalesce(decided ->> 'window', decided ->> 'most')::integer) AS first_due
+    )
+    SELECT row_version, due_at, lost_token FROM line WHERE NOT shares
+    UNION ALL
+    SELECT * FROM (
+      -- include: related_choose
+    ) AS unrelated WHERE shares
+    LIMIT (decided ->> 'most')::integer) AS of_sink
 ), leased AS (
   -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
   -- The lease starts with this statement, because the transaction may have waited for turns_lock.
   UPDATE hookonce_queue
      SET state = 'sending', attempts = attempts + 1, available_at = statement_timestamp() + lease_ms * interval '1 millisecond',
-         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
+         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now()),
+         shared_since = CASE WHEN shares THEN statement_timestamp() END
     FROM due WHERE ctid = row_version
   RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, lost_token, failed_attempt, last_error,
             unconfirmed_at, early_retries, order_key, tenant

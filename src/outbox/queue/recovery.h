@@ -4,7 +4,7 @@
  *
  * A sign is a successful delivery, or a probe with a status below 500 after the status or the URL
  * has changed. The probe (route_url_probe) is sent once a minute while a long backoff lasts.
- * turns.h adds to this rule for a sink with concurrency = 1.
+ * turns.h adds to this rule for a sink that takes turns.
  * This module changes only when deliveries are due, so its failures are logged and cost only time.
  * It sets the deadline of db. */
 #ifndef HOOKONCE_OUTBOX_RECOVERY_H

@@ -1,14 +1,29 @@
-/* turns.h: the schedule of a sink with concurrency = 1, which gets one attempt at a time from all
- * processes together. The turn is that attempt's lease. A failed delivery steps out of the line
- * until its retry is due. A sign of recovery (recovery.h) gives it its place back, at most twice.
- * - If a turn ends without a result, as after a kill, the same delivery gets the next one.
- * - Due retries go before untried deliveries, which arrived later. The backoff has no jitter.
- * - While failed deliveries await a sign, a probe precedes the attempt. Otherwise the delivery that
- *   discovers the repair would overtake them all.
- * - After a retry has failed, retries yield to untried deliveries for four times as long.
- * - The last attempt makes up for the time that early retries have saved.
- * What processes share is in the database; turns.sql decides on it. The caller sets the deadline.
- */
+/* turns.h: the schedule of a sink that takes turns. That is a forward to a URL without the key
+ * concurrency, and any sink with concurrency = 1. The limits hold for all processes together, so
+ * what those share is in the database. The caller sets the deadline.
+ *
+ * A turn is one attempt's lease. If the endpoint has "related", and no number is written, then the
+ * sink shares turns: two events overlap if they are unrelated, and could have overlapped without
+ * hookonce. The rules 1 to 4 hold within each tenant, and related.sql applies them.
+ * 1. Two deliveries are related if they share a key, or if one has none (hookonce_queue.related).
+ * 2. The line is the first TURNS_WINDOW due deliveries. One of them waits while a related one is
+ *    running, or stands before it.
+ * 3. For five seconds from its first attempt, a failed delivery holds back the untried ones with
+ *    which it shares a key. So a brief failure changes no order.
+ * 4. A backlog keeps its spacing. If an attempt has run for n seconds, an event that arrived after
+ *    its event may join it only if it arrived within n + 1 seconds. After five seconds, the attempt
+ *    holds up only related events.
+ * 5. The limit on attempts adapts, from 2 to 16. See adapt_limit in sink/scheduler.c.
+ *
+ * The other rules concern failures at any sink that takes turns, and turns.sql applies them.
+ * 6. A failed delivery steps out of the line until its retry is due. A sign of recovery
+ *    (recovery.h) gives it its place back, at most twice.
+ * 7. If a turn ends without a result, as after a kill, the same delivery gets the next one.
+ * 8. Due retries go before untried deliveries, which arrived later. The backoff has no jitter.
+ * 9. While failed deliveries await a sign, attempts go singly, and a probe precedes each. Otherwise
+ *    the delivery that discovers the repair would overtake them all.
+ * 10. After a retry has failed, retries yield to untried deliveries for four times as long.
+ * 11. The last attempt makes up for the time that early retries have saved. */
 #ifndef HOOKONCE_OUTBOX_TURNS_H
 #define HOOKONCE_OUTBOX_TURNS_H
 
@@ -16,6 +31,7 @@
 #include "outbox/attempt.h"
 #include "outbox/dispatch.h"
 
+#define TURNS_WINDOW        128  /* how far a claim looks for unrelated deliveries */
 #define TURNS_PROBE_WAIT_MS 2000 /* the longest that an attempt waits for a probe */
 
 /* What turns_decide (turns.sql) has found before a claim. */
@@ -23,7 +39,7 @@ enum turns_decision {
     TURN_FREE,        /* no delivery awaits a sign; or the sink does not take turns */
     TURN_IDLE,        /* nothing is due, or the sink is held; or the claim has got its delivery */
     TURN_PROBED,      /* the last probe is recent enough */
-    TURN_TAKEN,       /* due deliveries wait for another attempt */
+    TURN_TAKEN,       /* due deliveries wait for another attempt, or by rule 3 */
     TURN_PROBING,     /* they wait for a probe to end, or to be allowed */
     TURN_NEEDS_PROBE, /* they wait for a probe, which this process must start */
     TURN_KINDS,
@@ -32,6 +48,7 @@ enum turns_decision {
 /* What one process knows about one sink. Zeroed at first. Times are clock_ms. */
 struct turns {
     enum turns_decision decision;
+    bool is_busy;         /* if the claim gets nothing, due deliveries wait by the rules 2 to 4 */
     int64_t probed_until; /* it has started a probe for its next attempt, which needs no other */
     int64_t series_until; /* its next attempt directly follows another attempt or a probe */
     int64_t busy_since;   /* no claim since then has found the queue empty; 0: the last one has */

@@ -1,15 +1,33 @@
--- The schedule of a sink with concurrency = 1, which turns.h describes. The notes at the top of sink_queue.sql apply here too.
+-- The schedule of a sink that takes turns, which turns.h describes. The notes at the top of sink_queue.sql apply here too.
 -- import: outbox/queue/sink_queue.sql
 -- import: postgres/locks.sql
 
+-- part: turns_brief
+-- For how long a failure holds related deliveries back, and a shared attempt unrelated ones.
+interval '5 seconds'
+
 -- part: turns_leases
--- Whether an attempt has the turn at the sink "name", and whether one was interrupted: its lease has ended without a result.
--- Null stands for false. Only leases that end after "leases_since" are read. Without tenants, the index scan starts there.
-SELECT bool_or(available_at > now()) AS taken, bool_or(available_at <= now()) AS interrupted
-  FROM (SELECT available_at FROM hookonce_queue
+-- The leases at the sink "name": how many are running, whether one of those has the turn, and whether one was interrupted,
+-- which means that it has ended without a result. Null stands for false. A long attempt at a shared turn no longer has it.
+-- Only leases that end after "leases_since" are read. Without tenants, the index scan starts there.
+SELECT count(*) FILTER (WHERE available_at > now()) AS running,
+       bool_or(available_at > now() AND is_long IS NOT TRUE) AS taken,
+       bool_or(available_at <= now()) AS interrupted
+  FROM (SELECT available_at, shared_since <= now() -
+               -- include: turns_brief
+               AS is_long
+          FROM hookonce_queue
          WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state) = (name, 'sending')
            AND (tenant, available_at) > ('', leases_since) AND available_at > leases_since
          ORDER BY tenant, available_at) AS leased
+
+-- part: turns_just_failed
+-- The deliveries to the sink "name" that hold their related ones back, because they have failed soon after their first attempt.
+SELECT tenant, related FROM hookonce_queue
+ WHERE state = 'retrying' AND related IS NOT NULL AND sink = name
+   AND first_sent_at > now() -
+       -- include: turns_brief
+ ORDER BY first_sent_at
 
 -- part: turns_may_probe
 -- Whether the sink with the row s of hookonce_sinks may get another probe.
@@ -23,10 +41,12 @@ SELECT pg_advisory_xact_lock(
 )
 
 -- name: turns_decide
--- Decides for each sink that takes turns whether the claim may take the turn, and for which kind of delivery. Returns the sink
--- and the name of its enum turns_decision. The parameters are those of sink_queue_claim, but such a sink has these options in
--- place of "tiers":
+-- Decides for each sink that takes turns how many deliveries the claim may take, and of which kind. Returns the sink, the name
+-- of its enum turns_decision, and whether due deliveries may be waiting for related ones. The parameters are those of
+-- sink_queue_claim, but such a sink has these options in place of "tiers":
 --   number            identifies the sink in step 9
+--   limit             how many attempts may run, in all processes together
+--   window            it shares turns
 --   untried, retries  the two tiers
 --   places            how often a delivery gets its place back
 --   probes            a probe precedes its attempts
@@ -44,15 +64,19 @@ WITH sinks AS (
                              WHERE name = given.name OFFSET 0) AS stored ON true
    WHERE NOT options ? 'tiers'
 
--- 2. What could the next attempt have to wait for? Another attempt, or a probe on behalf of deliveries that await a sign.
+-- 2. What could the next attempt have to wait for? Other attempts, a delivery that has just failed, or a probe on behalf of
+--    deliveries that await a sign.
 --    While the claim has a cursor, leases that ended long ago are left to the next full scan (postgres/rescan.h).
 ), obstacles AS (
-  SELECT *, (SELECT true FROM hookonce_queue WHERE options ? 'probes' AND outage = name AND lease_token IS NULL LIMIT 1) AS awaits_sign
+  SELECT *, (SELECT true FROM hookonce_queue WHERE options ? 'probes' AND outage = name AND lease_token IS NULL LIMIT 1) AS awaits_sign,
+         (SELECT true FROM (
+            -- include: turns_just_failed
+          ) AS failed WHERE options ? 'window' LIMIT 1) AS has_just_failed
     FROM sinks, LATERAL (
            SELECT CASE WHEN options -> 'untried' ? 'due_us' THEN now() - interval '5 seconds' ELSE '-infinity' END
          ) AS scan (leases_since), LATERAL (
            -- include: turns_leases
-         ) AS leases
+         ) AS leases OFFSET 0
 
 -- 3. Is there anything to send? If not, a drain need not wait, and no probe goes out.
 ), demand AS (
@@ -82,19 +106,22 @@ WITH sinks AS (
                  ELSE options -> 'untried' END AS untried
     FROM last_probe
 
--- 6. May the claim take the turn? It may after "free" and "probed". OFFSET 0 makes PostgreSQL decide this only once.
+-- 6. May the claim take the turn, or join it? It may after "free" and "probed". While deliveries await a sign, attempts go
+--    singly. OFFSET 0 makes PostgreSQL decide this only once.
 ), decided AS (
-  SELECT name, options, untried, interrupted, retries_yield_until, CASE
-           WHEN taken IS NOT TRUE AND awaits_sign IS NOT TRUE THEN 'free'
+  SELECT name, options, untried, interrupted, retries_yield_until, has_just_failed,
+         options ? 'window' AND (running > 0 OR has_just_failed) AND has_due AND is_held IS NOT TRUE AS is_busy,
+         CASE WHEN awaits_sign THEN 1 ELSE least(room, (options ->> 'most')::integer) END AS most, CASE
+           WHEN room > 0 AND awaits_sign IS NOT TRUE THEN 'free'
            WHEN has_due IS NOT TRUE OR is_held THEN 'idle'
-           WHEN taken THEN 'taken'
+           WHEN room <= 0 OR taken THEN 'taken'
            WHEN probe_awaited_until > now() THEN 'probing'
            WHEN options ? 'probed' OR now() - probe_awaited_until < probe_lifetime THEN 'probed'
            WHEN
              -- include: turns_may_probe
              THEN 'needs_probe'
            ELSE 'probing' END AS decision
-    FROM cursor_checked AS s OFFSET 0
+    FROM cursor_checked AS s, LATERAL (SELECT (options ->> 'limit')::integer - running) AS spare (room) OFFSET 0
 
 -- 7. Does the first retry deserve to go before the untried deliveries? One that is not in its old place will probably fail if
 --    it has spent its places, or if another has just failed. It then goes first only in a backlog, where it would starve.
@@ -113,17 +140,20 @@ WITH sinks AS (
     FROM decided
 
 -- 8. In which order does the claim read the tiers? An interrupted delivery has not failed, so it is still at the front.
+--    One that has just failed must not stand behind the untried deliveries that it holds back.
 ), ordered AS (
   SELECT *, CASE WHEN interrupted THEN jsonb_build_array(retries || '{"states": ["sending"]}') ELSE '[]' END
          || CASE WHEN retries_yield AND options ? 'spaced' THEN jsonb_build_array(untried)
-                 WHEN retries_yield IS NOT TRUE AND retry_leads THEN jsonb_build_array(retries, untried)
+                 WHEN retries_yield IS NOT TRUE AND (has_just_failed OR retry_leads) THEN jsonb_build_array(retries, untried)
                  ELSE jsonb_build_array(untried, retries) END AS tiers
     FROM first_retry, LATERAL (SELECT options -> 'retries' AS retries, retries_yield_until > now() AS retries_yield) AS named
 )
 
--- 9. Tell the claim. It is sent in the same round trip, so it gets the tiers through a setting that ends with the transaction.
-SELECT name, decision, set_config('hookonce.tiers_' || (options ->> 'number'),
-                                  CASE WHEN decision IN ('free', 'probed') THEN tiers::text ELSE '[]' END, true) IS NULL
+-- 9. Tell the claim. It is sent in the same round trip, so it gets these options through a setting that ends with the transaction.
+SELECT name, decision, is_busy,
+       set_config('hookonce.turn_' || (options ->> 'number'),
+                  CASE WHEN decision IN ('free', 'probed') THEN jsonb_build_object('tiers', tiers, 'most', most)::text
+                       ELSE '{"most": 0}' END, true) IS NULL
   FROM ordered
 
 -- name: turns_yield

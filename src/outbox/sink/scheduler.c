@@ -34,6 +34,9 @@ enum {
     /* While untried messages wait, failing retries get a fifth of a slot's time. */
     RETRY_PAUSE_FACTOR = 4,
 
+    /* A sink that shares turns starts with this limit, and never has a lower one. */
+    LEAST_LIMIT = 2,
+
     /* Limits on the requests that have given up their slot, and the descriptors left for others. */
     OVERTAKEN_MAX = 1000,
     OVERTAKEN_BYTES_MAX = 64 << 20,
@@ -57,6 +60,7 @@ void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sin
 
     *scheduler = (struct sink_scheduler){
         .sink = sink, .policy = policy, .retries_lead_at = clock_ms() + QUEUE_POLL_MS};
+    scheduler->limit = sink->shares_turns ? LEAST_LIMIT : sink->concurrency;
     if (sink->has_soft_limit && getrlimit(RLIMIT_NOFILE, &files) == 0) {
         int64_t spare = (files.rlim_cur < INT32_MAX ? (int64_t)files.rlim_cur : INT32_MAX) / sinks;
 
@@ -128,7 +132,7 @@ static int room(struct sink_scheduler *scheduler, int64_t now)
     bool open = scheduler->responsive ||
                 (scheduler->slots_used > 0 && now - scheduler->busy_since >= PROBE_MS);
     int taken = scheduler->overtaken_max == 0 ? scheduler->inherited : 0; /* of a strict limit */
-    int window = (int)lesser(open ? INT32_MAX : 1, scheduler->sink->concurrency - taken);
+    int window = (int)lesser(open ? INT32_MAX : 1, scheduler->limit - taken);
 
     release_overtaken(scheduler, now);
     if (scheduler->slots_used < window)
@@ -173,7 +177,7 @@ static bool is_saturated(const struct sink_scheduler *scheduler, int64_t now)
 }
 
 /* With a rate, nothing is claimed in advance, because it would be sent in a burst. Nor is it for a
- * sink that takes turns, whose single lease is the turn. */
+ * sink that takes turns, where each lease counts as a running attempt. */
 static bool claims_in_advance(const struct sink_scheduler *scheduler, int64_t now)
 {
     return scheduler->fast && scheduler->sink->rate.count == 0 && !scheduler->sink->takes_turns &&
@@ -211,7 +215,7 @@ static void choose_order(const struct sink_scheduler *scheduler, struct sink_dem
 
 struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int limit)
 {
-    struct sink_demand demand = {.order = {TIER_UNTRIED, TIER_RETRIES}};
+    struct sink_demand demand = {.limit = scheduler->limit, .order = {TIER_UNTRIED, TIER_RETRIES}};
     int64_t now = clock_ms();
     int most;
 
@@ -253,6 +257,8 @@ void sink_scheduler_notify(struct sink_scheduler *scheduler)
 {
     if (scheduler->failures < FAILURES_DOWN)
         scheduler->next_poll = 0;
+    if (scheduler->sink->shares_turns && scheduler->turn_poll != 0)
+        scheduler->turn_poll = clock_ms();
 }
 
 /* Attempts */
@@ -271,6 +277,7 @@ static void note_start(struct sink_scheduler *scheduler, struct attempt *a)
     if (scheduler->slots_used == 0)
         scheduler->busy_since = a->since;
     scheduler->slots[scheduler->slots_used++] = a;
+    scheduler->peak = scheduler->slots_used;
     a->position = ++scheduler->started;
     a->connects = scheduler->idle_connections == 0;
     scheduler->idle_connections -= !a->connects;
@@ -339,12 +346,24 @@ static void note_availability(struct sink_scheduler *scheduler, struct attempt *
     }
 }
 
+/* A route with few workers queues its requests, or refuses them. So a failure halves the limit, and
+ * so does a response that comes near the timeout. A success raises it only if it is in use. */
+static void adapt_limit(struct sink_scheduler *scheduler, const struct attempt *a)
+{
+    if (!a->result.delivered || a->ms > scheduler->sink->timeout_ms / 4)
+        scheduler->limit = (int)greater(LEAST_LIMIT, scheduler->limit / 2);
+    else if (scheduler->peak * 2 >= scheduler->limit)
+        scheduler->limit = (int)lesser(scheduler->sink->concurrency, scheduler->limit + 1);
+}
+
 /* An exec sink never counts as fast. Few commands are idempotent, so each result is recorded before
  * the next command starts. */
 void sink_scheduler_ended(struct sink_scheduler *scheduler, struct attempt *a)
 {
     bool overtaken = a->position < scheduler->last_success;
 
+    if (scheduler->sink->shares_turns)
+        adapt_limit(scheduler, a);
     note_end(scheduler, a);
     note_availability(scheduler, a);
     if (a->result.delivered)

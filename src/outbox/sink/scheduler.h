@@ -19,6 +19,7 @@ enum tier { TIER_UNTRIED, TIER_RETRIES, TIERS };
 /* What a sink wants from one claim. */
 struct sink_demand {
     int most;               /* in all; 0: the sink is left out of the claim */
+    int limit;              /* as in struct sink_scheduler */
     int of_tier[TIERS];     /* the most from each tier */
     enum tier order[TIERS]; /* in which the tiers are read */
     bool newest;            /* prefer a tenant's newest untried message; most is then 1 */
@@ -37,6 +38,8 @@ struct tier_state {
 struct sink_scheduler {
     const struct conf_sink *sink;
     const struct outbox_policy *policy;
+    int limit;     /* on running attempts: the concurrency, or what adapt_limit has made of it */
+    int peak;      /* the slots in use when the latest attempt started */
     int claimed;   /* attempts that wait for a slot */
     int retries;   /* that are claimed or running */
     int inherited; /* running attempts that began before a reload */
