@@ -45,12 +45,22 @@ struct erase_plan {
     const struct conf *conf;
     struct word_pattern pattern;
     struct buf matches, batches, files;
+    /* What erase_rescan needs. */
+    char server[40];       /* when the database server started */
+    char horizon[16];      /* all earlier transactions had ended before the scan */
+    bool skipped_table;    /* the role could not read one */
+    struct buf key_hashes; /* of the rows that may contain the word, each after a space */
+    const struct erase_plan *earlier; /* NULL: the scan reads all content */
 };
 
 /* conf may be NULL: then no spool is searched. It and the filter's strings must outlive the plan.
  * erase_plan_release must follow in any case. */
 enum status erase_scan(struct db *db, const struct conf *conf, const struct erase_filter *filter,
                        struct erase_plan *plan) MUST_CHECK;
+/* Returns what erase_scan would return now with the arguments of an earlier plan. It is faster,
+ * because it skips the content of rows that did not have the word then, and have not changed. */
+enum status erase_rescan(struct db *db, const struct erase_plan *earlier,
+                         struct erase_plan *plan) MUST_CHECK;
 /* Returns match number n; NULL after the last one. */
 const struct erase_match *erase_match_at(const struct erase_plan *plan, int n);
 /* Works in short transactions, each with an audit log entry from which the word is removed.

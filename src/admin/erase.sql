@@ -5,7 +5,7 @@
 -- set: erase_patterns $delimited $anywhere
 
 -- chosen: store_table store_key store_endpoint store_unprocessed store_has_content store_source store_cells store_may_match
--- chosen: column_name column_rewrite
+-- chosen: store_xmin column_name column_rewrite
 
 -- name: erase_delimited
 -- with: erase_patterns
@@ -15,13 +15,25 @@ $delimited
 -- with: erase_patterns
 $anywhere
 
+-- name: erase_horizon
+-- The server's start time, and the oldest transaction that is still running. Whatever a scan that begins now does not
+-- see is written by that transaction or a newer one.
+SELECT extract(epoch FROM pg_postmaster_start_time()), pg_snapshot_xmin(pg_current_snapshot())::xid
+
+-- name: erase_key_hash
+-- A part: a short stand-in for a row's key. A collision only makes a second scan read one more row.
+hashtext(ROW(:store_key)::text)
+
 -- name: erase_match
 -- with: erase_patterns
 -- Finds a word in one table, and decides what happens to each match.
 --   $unprocessed  include unprocessed rows
 --   $receipts     the selected receipts, as lines of JSON
--- Returns three kinds of row: matches (with endpoint and field), totals for each verdict, and batches (with changes
--- and keys), in the order in which they are erased.
+--   $horizon      the result of erase_horizon before an earlier scan
+--   $key_hashes   the rows in which that scan may have found the word
+-- :store_xmin is the transaction that wrote the row v. If it is null, the earlier scan is not used.
+-- Returns four kinds of row: matches (with endpoint and field), totals for each verdict, batches (with changes and
+-- keys) in the order in which they are erased, and the $key_hashes for a later scan (with only keys).
 WITH RECURSIVE selected_keys AS (
   SELECT k.* FROM unnest(string_to_array($receipts, E'\n', '')::jsonb[]) AS batch,
                   jsonb_to_recordset(batch) AS k (provider text, endpoint text, event_id text)
@@ -35,12 +47,18 @@ WITH RECURSIVE selected_keys AS (
           UNION
           SELECT provider, endpoint, event_id FROM webhook_inbox WHERE erased_at IS NOT NULL) AS receipts,
          unnest(ARRAY[concat_ws(' ', provider, endpoint, event_id), 'webhook:' || event_id]) AS name
-), candidates (key, endpoint, unprocessed, has_content, source, name, treatment, value) AS MATERIALIZED (
+), candidates (key, key_hash, endpoint, unprocessed, has_content, source, name, treatment, value) AS MATERIALIZED (
   -- A row for each column of each record that may contain the word, or that derives from an erased receipt.
-  SELECT (SELECT to_jsonb(k.*) FROM (SELECT :store_key) AS k), (:store_endpoint)::text,
+  -- A row that is unchanged since an earlier scan can contain the word only if it did then. Every UPDATE changes xmin.
+  -- The inner SELECT hides the number of hashes, so that PostgreSQL puts them into a hash table however many they are.
+  SELECT (SELECT to_jsonb(k.*) FROM (SELECT :store_key) AS k), :erase_key_hash, (:store_endpoint)::text,
          (:store_unprocessed)::boolean, (:store_has_content)::boolean, (:store_source)::text, cells.*
     FROM :store_table AS v, LATERAL (VALUES :store_cells) AS cells
-   WHERE cells.column3 IS NOT NULL AND ((:store_source) IS NOT NULL OR :store_may_match)
+   WHERE cells.column3 IS NOT NULL
+     AND CASE WHEN (:store_source) IS NOT NULL THEN true
+              WHEN age(:store_xmin) > age($horizon::xid)
+              THEN :erase_key_hash IN (SELECT unnest((SELECT string_to_array(ltrim($key_hashes), ' ')::int[]))) AND (:store_may_match)
+              ELSE :store_may_match END
 ), nodes AS (
   -- Descends into the JSON members and elements that may contain the word, and notes their paths.
   SELECT key, coalesce(endpoint, source) AS endpoint, unprocessed, has_content, name, treatment,
@@ -94,15 +112,17 @@ WITH RECURSIVE selected_keys AS (
                    string_agg(DISTINCT name, ' ') FILTER (WHERE verdict = 0 AND treatment NOT IN ('content', 'event_id'))) AS changes
     FROM verdicts GROUP BY key
 )
-SELECT verdict, count(DISTINCT key), coalesce(endpoint, '') AS endpoint, field, NULL AS changes, NULL::jsonb AS keys,
+SELECT verdict, count(DISTINCT key), coalesce(endpoint, '') AS endpoint, field, NULL AS changes, NULL AS keys,
        0 AS discarded, NULL::bigint AS batch
   FROM verdicts GROUP BY 1, 3, 4
 UNION ALL
 SELECT verdict, count(*), NULL, NULL, NULL, NULL, count(*) FILTER (WHERE discarded), NULL FROM records GROUP BY verdict
 UNION ALL
-SELECT 0, count(*), NULL, NULL, changes, jsonb_agg(key), 0, batch
+SELECT 0, count(*), NULL, NULL, changes, jsonb_agg(key)::text, 0, batch
   FROM (SELECT *, (row_number() OVER (PARTITION BY changes ORDER BY key) - 1) / $batch_rows AS batch FROM records WHERE verdict = 0) AS numbered
  GROUP BY changes, batch
+UNION ALL
+SELECT 0, 0, NULL, NULL, NULL, string_agg(DISTINCT key_hash::text, ' '), 0, NULL FROM candidates HAVING count(*) > 0
  ORDER BY endpoint, verdict, field, changes, batch
 
 -- name: erase_message_source
