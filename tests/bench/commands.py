@@ -29,6 +29,18 @@ import receiver  # noqa: E402
 # codes: the exit codes that mean success. A row that changes the site must undo that in prepare, because the site may be kept.
 Row = collections.namedtuple("Row", "command floor prepare codes", defaults=(None, None, (0,)))
 CONNECT = "SELECT count(*) FROM (SELECT FROM webhook_inbox ORDER BY received_at DESC LIMIT 50) AS newest"
+SCAN = "SELECT count(*) FROM webhook_inbox WHERE strpos(lower(payload::text), 'cus_c0000x12') > 0"
+SCAN_REQUESTS = "SELECT count(*) FROM webhook_inbox WHERE concat(payload, request, encode(raw_body, 'escape')) ~* 'c0000x12@example'"
+NO_INDEX = "TRUNCATE hookonce_index"
+# Saves the events of one customer the first time, and puts them back later.
+UNERASE = """SET session_replication_role = replica; SET client_min_messages = warning;
+CREATE SCHEMA IF NOT EXISTS saved;
+CREATE TABLE IF NOT EXISTS saved.receipts AS SELECT * FROM webhook_inbox WHERE payload #>> '{data,object,customer}' = 'cus_C0000x13';
+CREATE TABLE IF NOT EXISTS saved.messages AS SELECT * FROM outbox WHERE source_event_id IN (SELECT event_id FROM saved.receipts);
+DELETE FROM webhook_inbox WHERE (provider, endpoint, event_id) IN (SELECT provider, endpoint, event_id FROM saved.receipts);
+DELETE FROM outbox WHERE id IN (SELECT id FROM saved.messages);
+INSERT INTO webhook_inbox TABLE saved.receipts;
+INSERT INTO outbox OVERRIDING SYSTEM VALUE TABLE saved.messages"""
 ROWS = [
     Row("alerts run", CONNECT),
     Row("status", CONNECT, codes=(0, 1, 2)),
@@ -39,6 +51,14 @@ ROWS = [
     Row("worker --drain", CONNECT),
 
     Row("list", CONNECT),
+
+    Row("find cus_C0000x12", SCAN, NO_INDEX),
+    Row("find C0000x12@example.com", SCAN_REQUESTS, NO_INDEX),  # an address is also sought in the raw body and the headers
+    Row("find invoice", SCAN, NO_INDEX),
+    Row("erase --dry-run cus_C0000x12", SCAN),
+    Row("erase --dry-run C0000x12@example.com", SCAN),
+    Row("erase --yes cus_C0000x13", SCAN, UNERASE),
+    Row("erase --yes C0000x13@example.com", SCAN, UNERASE),
 ]
 
 SEED = 1000

@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 
 import hook
-from cli_case import HandsCase
+from cli_case import BUILD_INDEX, HandsCase
 from worker_case import fail_with
 
 
@@ -170,7 +170,7 @@ class Find(HandsCase):
         self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, received_at)"
                     " SELECT 'stripe', 'billing', 'evt_' || md5(n::text), 'x', jsonb_build_object('id', 'cus_' || n % 100),"
                     "        now() - n * interval '1 h' FROM generate_series(1, 12000) AS n; ANALYZE webhook_inbox")
-        self.run_("find", "x")  # reads them all, and a slow machine says so
+        self.ok(*BUILD_INDEX)
         newest = [row[0] for row in self.db.sql("SELECT event_id FROM webhook_inbox ORDER BY received_at DESC")]
         for word in ("evt_", "evt_0"):  # more than are compared, and fewer
             found = self.ids(word, "--limit", "3") + self.ids(word, "--limit", "3", "--page", "2")

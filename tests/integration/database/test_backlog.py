@@ -5,6 +5,7 @@ import re
 import subprocess
 import tempfile
 
+import cli_case
 import hook
 import pooler
 import servers
@@ -58,7 +59,8 @@ class Backlog(hook.Case):
         for size in small, 10 * small:
             self.site.grow(size)
             self.db.sql("UPDATE webhook_inbox SET payload = jsonb_build_object('customer_id', 'cus_7') WHERE event_id = 'evt_77'")
-            self.assertIn("evt_77", self.output("find cus_7"))  # also updates the search index
+            self.output(" ".join(cli_case.BUILD_INDEX))
+            self.assertIn("evt_77", self.output("find cus_7"))
             self.db.sql(prepare)
             costs.append([self.cost(page) for page in pages])
         self.assertEqual([(page, few, many) for page, few, many in zip(pages, *costs) if not 0 < many <= 1.5 * few], [])

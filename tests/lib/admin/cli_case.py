@@ -1,10 +1,10 @@
 """Base class and helpers for tests of the admin commands."""
 import os
-import re
 import subprocess
 
 import hook
 
+BUILD_INDEX = "purge", "--payload", "1000d", "--keys", "1000d"  # completes the search index, and keeps all events
 NO_WORKER = "hookonce: no worker is running: to process them now, run hookonce worker --drain\n"
 
 
@@ -32,6 +32,5 @@ class HandsCase(hook.Case):
         code, out, err = self.run_(*args, **more)
         if args[0] == "retry":  # these tests run no worker; test_actions.py checks the notice
             err = err.removesuffix(NO_WORKER)
-        err = re.sub(r"hookonce: indexing receipts, \d+ % done\n", "", err)  # depends on the machine's speed
         self.assertEqual((code, err), (0, ""), (args, out))
         return out
