@@ -64,6 +64,11 @@ coalesce(sum(hashtextextended(key::text, 0)), 0)::text
         purged_digest
    FROM webhook_inbox WHERE received_at > :recent_since ORDER BY received_at DESC LIMIT :recent_limit)
 
+-- name: first_receipts
+-- The inbox's first events, which may have arrived long before its first forward was added.
+(SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, last_error, test, purged_digest
+   FROM webhook_inbox ORDER BY received_at LIMIT 1000)
+
 -- name: failure_of_test
 -- This row of webhook_failures is about a test event. The result is null for an open failure of a real event.
 (resolved_at = '-infinity')

@@ -75,7 +75,8 @@ struct db {
     int64_t marker;      /* random key of the advisory lock that the session's transactions hold */
     bool unreplicated;   /* the server stopped waiting for the synchronous standby */
     bool standby;        /* the server rejected BEGIN READ WRITE */
-    bool resend;         /* repeat the transaction: what it must send has just changed */
+    bool has_formats; /* of db_query, for the rest of the open transaction: see db_limits.reports */
+    bool resend;      /* repeat the transaction: what it must send has just changed */
     struct gate gate;
     struct wake_sender wake;
     struct plans plans;

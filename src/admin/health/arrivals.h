@@ -1,4 +1,4 @@
-/* arrivals.h: the event types or values that arrived, as the queries of filters.sql count them, and
+/* arrivals.h: the event types or values that arrived, as :filters_tally counts them, and
  * their comparison with the patterns of a filter. Everything points into the query's rows. */
 #ifndef HOOKONCE_HEALTH_ARRIVALS_H
 #define HOOKONCE_HEALTH_ARRIVALS_H

@@ -15,39 +15,24 @@ WITH RECURSIVE sections AS (
     FROM :recent_receipts AS r
 ), sample AS (
   SELECT count(*) = :recent_limit AS is_partial, min(received_at) AS oldest FROM newest
+), sampled AS NOT MATERIALIZED (
+  TABLE newest
+   UNION ALL
+  SELECT own.* FROM sample, sections AS s, LATERAL (
+         SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, last_error, test FROM webhook_inbox
+          WHERE sample.is_partial AND (provider, endpoint) = (s.provider, s.name) ORDER BY event_id LIMIT 300) AS own
+   WHERE received_at < oldest AND received_at > :recent_since
 ), recent AS MATERIALIZED (
   SELECT s.name AS section, e.*, CASE WHEN is_partial THEN :recent_since ELSE received_at END AS since
-    FROM (TABLE newest
-           UNION ALL
-          SELECT own.* FROM sample, sections AS s, LATERAL (
-                 SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, last_error, test FROM webhook_inbox
-                  WHERE sample.is_partial AND (provider, endpoint) = (s.provider, s.name) ORDER BY event_id LIMIT 300) AS own
-           WHERE received_at < oldest AND received_at > :recent_since) AS e
-         JOIN sections AS s ON (s.provider, s.name) = (e.provider, split_part(endpoint, '/', 1)), sample
+    FROM sampled AS e JOIN sections AS s ON (s.provider, s.name) = (e.provider, split_part(endpoint, '/', 1)), sample
    WHERE event_type <> 'hookonce.selftest' AND NOT :receipt_filtered
 )
 
--- name: filters_types
--- with: recent_sample
--- What arrived, by type: at each endpoint, for each provider, and in the outbox. Also the types that each sink was
--- forwarded, at any time, and the bindings. An unprocessed event may yet be handled, so it does not count as ignored.
--- A message does if no sink has taken it.
-:filters_recent, messages AS MATERIALIZED (
-  SELECT sink, aggregate_type, event_type, created_at, test, :message_unrouted IS TRUE AS unrouted
-    FROM outbox ORDER BY id DESC LIMIT :recent_limit
-), arrivals (kind, name, value, since, latest, test, ignored) AS (
-  SELECT kind, name, event_type, since, received_at, test, outcome = 'ignored'
-    FROM recent, LATERAL (VALUES ('endpoint', section), ('provider', provider)) AS groups (kind, name)
-   UNION ALL
-  SELECT 'sink', sink, event_type, created_at, created_at, test, false FROM messages WHERE sink IS NOT NULL
-   UNION ALL
-  SELECT 'messages', name, value, created_at, created_at, test, unrouted
-    FROM messages, LATERAL (VALUES ('event_type', event_type), ('aggregate_type', aggregate_type)) AS types (name, value)
-   WHERE sink IS NULL AND created_at > :recent_since
-   UNION ALL
-  SELECT 'bindings', provider, event_type, NULL, NULL, false, false FROM webhook_handlers
-)
-:filters_tally
+-- name: filters_take_type
+-- The sink with these rules, as recent_list_forwards writes them, takes the type of the event u.
+EXISTS (SELECT FROM lower(coalesce(rules #>> '{0,types}', '["*"]')) AS types,
+                    jsonb_array_elements_text(types::jsonb) AS pattern, lower(u.event_type) AS event_type
+         WHERE :type_matches)
 
 -- name: filters_values
 -- with: recent_sample
@@ -88,7 +73,7 @@ WITH RECURSIVE sections AS (
                    UNION ALL
                   SELECT node #> steps[1:1], steps[2:] WHERE NOT each_element AND steps <> '{}') AS child
    WHERE node IS NOT NULL
-), arrivals (kind, name, value, since, latest, test, ignored) AS (
+), found (kind, name, value, since, latest, test, ignored) AS (
   SELECT 'selected', '', '', since, received_at, test, false FROM events WHERE NOT forwarded
    UNION ALL
   SELECT 'matched', '', '', since, received_at, test, false FROM matched
@@ -106,14 +91,17 @@ WITH RECURSIVE sections AS (
   (SELECT 'value', place, CASE jsonb_typeof(node) WHEN 'object' THEN '{...}' ELSE left(coalesce(node #>> '{}', 'null'), 1100) END,
           since, received_at, test, false
      FROM walk WHERE node = '[]' OR steps = '{}' AND jsonb_typeof(node) <> 'array' LIMIT 5000)
+), arrivals AS (
+  SELECT *, 1 AS events FROM found
 )
 :filters_tally
 
 -- name: filters_tally
+-- Adds up the relation "arrivals", each of whose rows stands for so many events.
 SELECT kind, name, value, floor(extract(epoch FROM min(since)))::bigint, extract(epoch FROM max(latest))::bigint,
-       count(*), count(*) FILTER (WHERE NOT test), count(*) FILTER (WHERE ignored IS NOT TRUE AND NOT test),
-       count(*) FILTER (WHERE ignored)
-  FROM arrivals GROUP BY kind, name, value ORDER BY kind, name, count(*) DESC, value
+       sum(events), sum(events) FILTER (WHERE NOT test), sum(events) FILTER (WHERE ignored IS NOT TRUE AND NOT test),
+       sum(events) FILTER (WHERE ignored)
+  FROM arrivals GROUP BY kind, name, value ORDER BY kind, name, sum(events) DESC, value
 
 -- name: filters_proven
 -- Returns 1 if the current "when" of the sink is known to match something, because the sink's latest forward was

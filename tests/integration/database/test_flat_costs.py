@@ -17,6 +17,7 @@ RECEIPTS = ("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type
 MESSAGES = ("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, published_at)"
             " SELECT 'A', n, 'T', '{\"a\": 1}', %s FROM generate_series(1, %d) AS n")
 OLD = "now() - interval '90 days'"
+MARGIN = 1000  # rows that the other rules of the health check may read
 
 
 class Costs(dispatch_case.Dispatch):
@@ -208,6 +209,39 @@ class Costs(dispatch_case.Dispatch):
         self.drain_queue()
         self.assertLess(sum(map(int, self.db.sql(sizes)[0])) - once, 1.7 * once)
         self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NOT NULL AND padding IS NULL AND payload = " + payload), 200)
+
+    def check_recent_events_are_read_once(self, *keys, forwarded, handled):
+        """Of 7,000 events, the check samples the newest 5,000, the first 1,000 and 300 of the endpoint. It also reads the newest 5,000 messages."""
+        self.write_conf(hook.ENDPOINT, *keys)
+        self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, request, received_at, processed_at, outcome)"
+                    " SELECT 'stripe', 'billing', 'evt_' || n, type, '{}', '{\"filters\": {}}', at, at, CASE WHEN type ~ '%s' THEN 'processed' ELSE 'ignored' END"
+                    "   FROM generate_series(1, 7000) AS n, LATERAL (SELECT now() - interval '2 hours' - (7000 - n) * interval '1 minute',"
+                    "        ('{invoice.paid,invoice.created}'::text[])[1 + n %% 2]) AS e (at, type)" % handled)
+        self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, sink, source_provider, source_endpoint, source_event_id,"
+                    "                    created_at, published_at, delivered_to)"
+                    " SELECT 'forward:billing', event_id, event_type, '{}', 'billing', provider, endpoint, event_id, received_at, received_at, '{billing}'"
+                    "   FROM webhook_inbox WHERE event_type ~ '%s' ORDER BY received_at" % forwarded)
+        self.db.sql("INSERT INTO webhook_answers VALUES (now() - interval '1 year', 'billing', 'p', 200, 'accepted', 1, now())")
+        self.db.sql("VACUUM ANALYZE")
+        self.db.flush_statistics()
+        before = {table: self.reads(table) for table in ("webhook_inbox", "outbox")}
+        findings = json.loads(self.hookonce("status", "--json").stdout)["findings"]
+        self.assertEqual([f["code"] for f in findings if f["severity"] != "ok"], [])
+        self.assertLess(self.reads("webhook_inbox") - before["webhook_inbox"], 6300 + MARGIN)
+        self.assertLess(self.reads("outbox") - before["outbox"], 6300 + 5000 + MARGIN)
+
+    @hook.long
+    def test_check_of_a_site_that_forwards_everything(self):
+        self.check_recent_events_are_read_once("builtin_handlers = off", "forward = http://127.0.0.1:9/", forwarded=".", handled="none")
+
+    @hook.long
+    def test_check_of_a_site_that_forwards_one_type(self):
+        self.check_recent_events_are_read_once("builtin_handlers = off", "forward = http://127.0.0.1:9/", "event_type = invoice.paid",
+                                               forwarded="paid", handled="none")
+
+    @hook.long
+    def test_check_of_a_site_without_forwards(self):
+        self.check_recent_events_are_read_once("forward = off", forwarded="none", handled="paid")
 
     @hook.slow
     def test_status_reads_little_history(self):
