@@ -18,16 +18,41 @@ static void add_escape(unsigned c, struct buf *out)
     buf_add(out, escape, sizeof(escape));
 }
 
+static bool is_plain_ascii(unsigned char c)
+{
+    return c >= ' ' && c < 0x80 && c != '"' && c != '\\';
+}
+
+/* Returns how many leading bytes are ASCII that needs no escape. The inner loop has a fixed length
+ * and no early exit, so that the compiler can test a whole block at once. */
+static size_t plain_ascii_span(const char *bytes, size_t len)
+{
+    enum { BLOCK = 16 };
+    size_t span = 0;
+
+    for (; len - span >= BLOCK; span += BLOCK) {
+        unsigned char plain = 0;
+
+        for (size_t i = 0; i < BLOCK; i++)
+            plain += is_plain_ascii((unsigned char)bytes[span + i]);
+        if (plain < BLOCK)
+            break;
+    }
+    while (span < len && is_plain_ascii((unsigned char)bytes[span]))
+        span++;
+    return span;
+}
+
 void jsonquote(const char *bytes, size_t len, struct buf *out)
 {
     size_t copied = 0, i = 0;
 
     buf_add(out, "\"", 1);
-    while (i < len) {
+    while ((i += plain_ascii_span(bytes + i, len - i)) < len) {
         unsigned char c = (unsigned char)bytes[i];
         size_t step = c < 0x80 ? c != 0 : jsontext_utf8(bytes + i, len - i);
 
-        if (step > 0 && c >= ' ' && c != '"' && c != '\\') {
+        if (step > 0 && c >= 0x80) {
             i += step;
             continue;
         }
