@@ -8,9 +8,8 @@
 #include "admin/sql.h"
 
 /* Defines :failure_filter, the condition that the event e has failed; without wanted, any event
- * passes. The second form is for a statement that reads all events of a period. */
+ * passes. */
 struct sql_part event_failures_filter(bool wanted);
-struct sql_part event_failures_bulk_filter(bool wanted);
 
 /* Defines :failure_columns, a lateral relation with the failures of the event i. Its columns are
  * NULL for a role that may not read the histories, such as the monitoring role. */

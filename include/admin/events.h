@@ -64,6 +64,10 @@ struct events_scan {
 enum status events_list(struct db *db, const struct events_filter *filter, struct events_scan *scan,
                         struct db_rows **rows) MUST_CHECK;
 
+/* Returns the part :candidates of events.sql that suits reading all events of the filter's period.
+ */
+struct sql_part events_candidates(const struct events_filter *filter);
+
 /* Returns no row if the endpoint has events; else one value, the endpoints that have any. */
 enum status events_other_endpoints(struct db *db, const char *endpoint,
                                    struct db_rows **rows) MUST_CHECK;

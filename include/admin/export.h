@@ -7,7 +7,9 @@
 
 #include "admin/events.h"
 
-#define EXPORT_PERIOD_BYTES (1 << 20) /* periods are sized to return about this much */
+/* Periods are sized to return between once and twice this much. With payloads, shorter ones would
+ * take as long to plan as to read. */
+#define EXPORT_PERIOD_BYTES (4 << 20)
 
 enum export_column {
     EXPORT_RECEIVED,

@@ -10,11 +10,6 @@ struct sql_part event_failures_filter(bool wanted)
     return (struct sql_part){"failure_filter", wanted ? ":event_has_failed" : "true"};
 }
 
-struct sql_part event_failures_bulk_filter(bool wanted)
-{
-    return (struct sql_part){"failure_filter", wanted ? ":event_has_failed_in_bulk" : "true"};
-}
-
 static const char readable_sql[] =
     "SELECT bool_and(has_table_privilege(name, 'SELECT'))::int\n"
     "  FROM unnest('{hookonce_history,hookonce_attempts,webhook_failures,webhook_inbox,outbox}'\n"

@@ -90,11 +90,10 @@ coalesce((SELECT w.event_id FROM webhook_inbox AS w
         LATERAL (SELECT source_provider, source_endpoint, source_event_id FROM outbox
                   WHERE id = failed.message_id AND sink IS NOT NULL OFFSET 0) AS source)
 
--- name: event_has_failed_in_bulk
+-- name: event_may_have_failed
 -- with: filters
--- Like :event_has_failed, for a statement that reads all events of the period. It looks up only those that may have failed.
-CASE WHEN :event_key IN (SELECT unnest((SELECT ARRAY(SELECT :event_key FROM :failed_event_keys AS keys))))
-     THEN :event_has_failed ELSE false END
+-- The receipt is among those keys. A statement that reads the whole period tests this before :event_has_failed.
+((:event_key IN (SELECT unnest((SELECT ARRAY(SELECT :event_key FROM :failed_event_keys AS keys))))) IS TRUE)
 
 -- name: event_failures_reach
 -- Returns the time, in microseconds, after which no table has more than $reach failures; 0 if none has that many at all.

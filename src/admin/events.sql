@@ -1,22 +1,25 @@
 -- The list of events, for hookonce list and the dashboard: one page of those that match the filters, newest first.
 --
 -- An event's state depends on its receipt and on all its forwards, so no index has it, and it costs a look-up for each
--- event. The list therefore begins with candidates: receipts among which the whole page is certain to be. There are five
+-- event. The list therefore begins with candidates: receipts among which the whole page is certain to be. There are six
 -- strategies. plan_page in events.c chooses one with the probes further down, and narrows the filters' period for it.
 --
---   Strategy             Used if                                               Candidates
---   events_by_time       the newest receipts fill the page, or no other fits   the period's receipts
---   events_by_queue      the filters ask for a cause, or unfinished events     all unfinished work
---   events_by_attempts   they ask for failing events, and there are few        attempted forwards, unprocessed receipts
---   events_by_failures   they ask for events that have failed at some time     the receipts with a recorded failure
---   events_by_view       they ask for a finished state                         the rows of the view hookonce_receipts
+--   Strategy                 Used if                                               Candidates
+--   candidates_by_time       the newest receipts fill the page, or no other fits   the period's receipts
+--   candidates_by_queue      the filters ask for a cause, or unfinished events     all unfinished work
+--   candidates_by_attempts   they ask for failing events, and there are few        attempted forwards, unprocessed receipts
+--   candidates_by_failures   they ask for events that have failed at some time     the receipts with a recorded failure
+--   candidates_by_outcome    they ask for finished events                          the receipts that no forward rules out
+--   candidates_of_both       they ask for finished and unfinished events           those by outcome and those by queue
 --
--- What runs is one strategy, then SELECT with the caller's columns, then events_from or events_from_cursor. Lines such as
--- "-- begin:" and "-- include:" are for the build, which copies the marked steps into the other strategies.
+-- A strategy is step 1. What runs is events_with, then SELECT with the caller's columns, then events_from or
+-- events_from_cursor. The export begins with the same strategies. Lines such as "-- begin:" and "-- include:" are for the
+-- build, which copies the marked steps into the other strategies.
 --
 -- A name after a colon stands for the text with that "-- name:" (admin/sql.h); sql_parts.sql has the filters and their
--- parameters. Only two such texts vary, because the monitoring role may not run a statement that reads the failures:
+-- parameters. Three such texts vary, two of them because the monitoring role may not read the failures:
 --
+--   :candidates        is the strategy
 --   :failure_filter    is :event_has_failed with --failed, and otherwise true
 --   :failure_columns   is :event_failures, or nulls for that role
 --
@@ -25,13 +28,17 @@
 -- import: admin/sql_parts.sql
 -- set: events_paged filters $limit $offset
 
--- name: events_by_time
--- with: events_paged
+-- chosen: candidates
+
+-- name: candidates_by_time
 -- 1. Name the candidates. This strategy takes every receipt, and relies on the narrowed period.
 WITH candidates AS (
     SELECT :receipt_columns FROM webhook_inbox
 )
--- begin: events_match_candidates
+
+-- name: events_with
+-- with: events_paged
+:candidates
 -- 2. Apply the filters that need only the receipt: endpoint, type, ids and period. Sort before step 3, so that its
 -- look-ups end when the page is full.
 , newest_first AS (
@@ -44,14 +51,13 @@ WITH candidates AS (
      WHERE :events_matching
      ORDER BY w.received_at DESC FETCH FIRST ($limit::bigint + $offset::bigint) ROWS WITH TIES
 )
--- end: events_match_candidates
 
 -- name: events_from
 -- with: events_paged
 -- 4. Cut out the page, and look up the failed attempts of its events. The caller's columns describe the event i.
-  FROM (SELECT * FROM matching ORDER BY received_at DESC, event_id LIMIT $limit OFFSET $offset) AS i,
+  FROM (SELECT * FROM matching ORDER BY received_at DESC, event_id, endpoint LIMIT $limit OFFSET $offset) AS i,
        LATERAL :failure_columns AS failed
- ORDER BY received_at DESC, event_id
+ ORDER BY received_at DESC, event_id, endpoint
 
 -- name: events_from_cursor
 -- with: events_paged
@@ -78,10 +84,10 @@ WITH candidates AS (
  AND :failure_filter)
 
 
--- The other strategies. events_by_queue has the longest step 1, and the next two join it part of the way.
+-- The other strategies. candidates_by_queue has the longest step 1, and the next two join it part of the way.
 
--- name: events_by_queue
--- with: events_paged
+-- name: candidates_by_queue
+-- with: filters
 -- 1a. Read all unsent forwards, in one pass over the queue.
 WITH forwards AS (
     SELECT * FROM :unsent_forwards AS unsent
@@ -119,10 +125,9 @@ WITH forwards AS (
 )
 -- end: events_fetch_candidates
 -- end: events_unfinished_candidates
--- include: events_match_candidates
 
--- name: events_by_attempts
--- with: events_paged
+-- name: candidates_by_attempts
+-- with: filters
 -- Look up only the forwards that have been attempted, and go on with step 1b. A backlog of others then costs nothing.
 WITH forwards AS (
     SELECT forward.* FROM :attempted_deliveries AS attempted, LATERAL (
@@ -130,23 +135,56 @@ WITH forwards AS (
             WHERE id = attempted.message_id OFFSET 0) AS forward
 )
 -- include: events_unfinished_candidates
--- include: events_match_candidates
 
--- name: events_by_failures
--- with: events_paged
+-- name: candidates_by_failures
+-- with: filters
 -- Take the keys from the tables that record failures, and go on with step 1e.
 WITH found AS (
     SELECT * FROM :failed_event_keys AS failed WHERE :endpoint_filter
 )
 -- include: events_fetch_candidates
--- include: events_match_candidates
 
--- name: events_by_view
--- with: events_paged
--- Replaces steps 1 to 3. No index finds the events in a finished state, so many receipts may have to be read. The view
--- reads all unsent forwards once, instead of looking them up for each receipt.
-WITH matching AS (
-    SELECT * FROM hookonce_receipts WHERE :event_filter
+-- name: candidates_by_outcome
+-- with: filters
+-- No index finds the events in a finished state, so many receipts may have to be read. On a site that only forwards,
+-- every receipt is ignored, although its event is not. This strategy rules out such receipts in bulk, which costs a
+-- fraction of looking up each one.
+
+-- 1a. Forwards have no index by time, but their ids rise with it. Take the range of ids from the forwards of the period's
+-- first and last receipts. A forward outside this range only leaves its receipt among the candidates. (SELECT 20) hides
+-- the limit, as in events_near.
+WITH forward_ids AS MATERIALIZED (
+    SELECT min(id) AS first, max(id) AS last
+      FROM ((SELECT provider, endpoint, event_id FROM webhook_inbox WHERE :period_filter ORDER BY received_at LIMIT (SELECT 20))
+            UNION ALL
+            (SELECT provider, endpoint, event_id FROM webhook_inbox WHERE :period_filter ORDER BY received_at DESC LIMIT (SELECT 20))
+           ) AS w,
+           LATERAL (SELECT id, created_at AS received_at FROM hookonce_forwards
+                     WHERE (provider, endpoint, event_id) = (w.provider, w.endpoint, w.event_id) OFFSET 0) AS f
+     WHERE :period_filter
+
+-- 1b. Find the forwards that rule out every wanted finished state. An event with an unsent forward is unfinished, and one
+-- with a delivered forward is not ignored.
+), contrary AS (
+    SELECT provider AS its_provider, endpoint AS its_endpoint, event_id AS its_event_id FROM hookonce_forwards
+     WHERE id BETWEEN (SELECT first FROM forward_ids) AND (SELECT last FROM forward_ids) AND :endpoint_filter
+       AND (finished_at IS NULL OR state = 'processed' AND 'processed' <> ALL (string_to_array($states, ' ')))
+
+-- 1c. Take the processed receipts without such a forward. A FULL JOIN is a hash or merge join, however stale the statistics
+-- are, and OFFSET 0 keeps it one.
+), finished AS (
+    SELECT :receipt_columns FROM webhook_inbox
+     WHERE :event_scope AND :receipt_state = ANY ('{ignored}' || string_to_array($states, ' ')) AND processed_at IS NOT NULL
+), joined AS (
+    SELECT * FROM finished FULL JOIN contrary ON (its_provider, its_endpoint, its_event_id) = (provider, endpoint, event_id) OFFSET 0
+), candidates AS (
+    SELECT :receipt_columns FROM joined WHERE its_event_id IS NULL AND event_id IS NOT NULL
+)
+
+-- name: candidates_of_both
+-- with: filters
+WITH candidates AS (
+    (:candidates_by_outcome TABLE candidates) UNION (:candidates_by_queue TABLE candidates)
 )
 
 
@@ -173,7 +211,7 @@ SELECT CASE WHEN count(*) = $wanted AND min(received_at) BETWEEN 'epoch' AND '99
 
 -- name: events_queued
 -- with: filters
--- Estimates the cost of events_by_queue: counts up to $most deliveries that match the filters for state and cause. For a
+-- Estimates the cost of candidates_by_queue: counts up to $most deliveries that match the filters for state and cause. For a
 -- cause, it only samples the first failures.
 SELECT count(*)
   FROM (SELECT last_error FROM hookonce_queue_states
@@ -181,21 +219,16 @@ SELECT count(*)
            AND ($cause::text IS NULL OR last_error IS NOT NULL) LIMIT $most) AS first
  WHERE $cause IS NULL OR :message_cause_filter
 
--- The next three count a period's events, to see whether it fills the page. Each is for the strategy of the same name.
--- set: events_counted filters $most
-
--- name: events_count_by_time
--- with: events_counted
-SELECT count(*) FROM (SELECT FROM webhook_inbox WHERE :event_scope LIMIT $most) AS found
-
--- name: events_count_by_view
--- with: events_counted
-SELECT count(*) FROM (SELECT FROM hookonce_receipts WHERE :event_filter LIMIT $most) AS found
-
--- name: events_count_by_failures
+-- name: events_count
 -- with: events_paged
--- include: events_by_failures
+-- Counts a period's events up to $limit, to see whether it fills the page.
+-- include: events_with
 SELECT count(*) FROM matching
+
+-- name: events_count_in_scope
+-- with: filters $most
+-- The same without the look-ups, for filters that need only the receipt.
+SELECT count(*) FROM (SELECT FROM webhook_inbox WHERE :event_scope LIMIT $most) AS found
 
 
 -- Columns and notes of a list.

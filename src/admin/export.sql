@@ -4,16 +4,21 @@
 -- import: admin/sql_parts.sql
 -- set: export filters $word $anywhere $delimited
 
--- chosen: with_search select_columns word_filter join_payloads
+-- chosen: with_search select_columns word_filter failure_hint join_payloads
 
 -- name: export_cursor
 -- with: export
--- OFFSET 0 sorts the events before their payloads are joined, so that no payload is sorted.
+-- The steps are those of events.sql, for a whole period. OFFSET 0 sorts the receipts before anything is looked up for
+-- them, so that no payload is sorted.
 DECLARE hookonce_export NO SCROLL CURSOR FOR
+:candidates
 :with_search
 :select_columns
-  FROM (SELECT * FROM hookonce_receipts AS e WHERE :event_filter AND :word_filter AND :failure_filter
-         ORDER BY received_at, event_id, endpoint, provider OFFSET 0) AS e
+  FROM (SELECT e.*
+          FROM (SELECT * FROM candidates WHERE :event_scope AND :word_filter AND :failure_hint
+                 ORDER BY received_at, event_id, endpoint, provider OFFSET 0) AS w,
+               LATERAL :event_of_receipt AS e
+         WHERE :events_matching) AS e
        :join_payloads
  ORDER BY received_at, event_id, endpoint, provider
 
@@ -21,7 +26,7 @@ DECLARE hookonce_export NO SCROLL CURSOR FOR
 -- with: export
 -- Defines "keys": the period's events whose id begins with the word, or that contain it. To avoid comparing every
 -- id, it first looks into the primary key for any id with that prefix, as step 2 of search.sql does.
-WITH search AS NOT MATERIALIZED (
+, search AS NOT MATERIALIZED (
   SELECT $word::text AS word, $anywhere::text AS anywhere, $delimited::text AS delimited, NULL::int AS most,
          $period::tstzrange AS times, false AS whole_index
 ), :search_hits, keys AS MATERIALIZED (
@@ -46,8 +51,9 @@ CROSS JOIN LATERAL (SELECT payload, raw_body FROM webhook_inbox
 
 -- name: export_period_end
 -- with: filters
--- The end of the period that has this many further $receipts; 0 if fewer are left.
+-- The end of the period that has this many further $receipts; 0 if fewer are left. The subquery hides that number from
+-- PostgreSQL, which would sort all remaining receipts for every period if it expected fewer of them.
 SELECT coalesce(max(extract(epoch FROM greatest(received_at, 'epoch')) * 1000000)::bigint + 1, 0)
   FROM (SELECT received_at FROM webhook_inbox
          WHERE received_at < '9999-01-01' AND :period_filter
-         ORDER BY received_at OFFSET $receipts LIMIT 1) AS last
+         ORDER BY received_at OFFSET (SELECT $receipts::bigint) LIMIT 1) AS last

@@ -92,7 +92,7 @@ coalesce(sum(hashtextextended(key::text, 0)), 0)::text
 -- Receipts: these parts are about a row of webhook_inbox.
 
 -- name: receipt_state
--- The state of the receipt itself. The view hookonce_receipts also takes the event's forwards into account.
+-- The state of the receipt itself. That of its event (event_state.sql) also takes the event's forwards into account.
 hookonce_receipt_state(processed_at, outcome, available_at, attempts, last_error)
 
 -- name: receipt_failed
@@ -294,7 +294,7 @@ left(md5(:message_error_source), 8)
 
 -- name: event_scope
 -- with: filters
--- All filters but state and cause, for webhook_inbox or hookonce_receipts. With a cursor, the period ends one
+-- All filters but state and cause, for a receipt or its event. With a cursor, the period ends one
 -- microsecond after the cursor's time, and the events at that time must have a smaller id.
 (:endpoint_filter
  AND ($ids::text IS NULL
@@ -310,15 +310,3 @@ left(md5(:message_error_source), 8)
 -- What the states imply for processed_at. This lets PostgreSQL use the partial index of unprocessed receipts.
 (($states IS NULL OR string_to_array($states, ' ') && '{processed,ignored}' OR processed_at IS NULL)
  AND ($states IS NULL OR NOT string_to_array($states, ' ') <@ '{processed,ignored}' OR processed_at IS NOT NULL))
-
--- name: event_filter
--- with: filters
--- All filters, for hookonce_receipts. An event has the causes of its receipt and of all its forwards, although the
--- view shows only one error.
-(:event_scope
- AND ($states::text IS NULL OR state = ANY (string_to_array($states, ' ')))
- AND :finished_filter
- AND ($cause::text IS NULL OR processed_at IS NULL AND (:event_key IN (SELECT unnest((SELECT ARRAY(
-        SELECT :event_key FROM webhook_inbox WHERE processed_at IS NULL AND :receipt_cause_filter
-        UNION ALL
-        SELECT :event_key FROM :unsent_forwards AS f WHERE :message_cause_filter))))) IS TRUE))

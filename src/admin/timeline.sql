@@ -64,10 +64,7 @@ CASE WHEN site.only_forwarded AND e.state = 'processed' AND NOT fate.of_forward 
 -- name: timeline_finished
 -- A column: the time at which the receipt i and all of its forwards had finished; NULL while any of them has not.
 -- It is shown as "processed", so it is also NULL if the event was only to be forwarded, and was not.
-(SELECT greatest(e.processed_at, max(published_at) FILTER (WHERE :message_finished AND sink IS NOT NULL))
-   FROM outbox
-  WHERE (source_provider, source_endpoint, source_event_id) = (i.provider, i.endpoint, i.event_id)
- HAVING e.processed_at IS NOT NULL AND :timeline_shown_state <> 'not forwarded' AND NOT (e.state = 'ignored' AND fate.of_forward))
+CASE WHEN :timeline_shown_state <> 'not forwarded' AND NOT (e.state = 'ignored' AND fate.of_forward) THEN e.processed_at END
 
 -- name: timeline_forwards
 -- A column: the forwards of the receipt i, as JSON.

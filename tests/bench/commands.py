@@ -41,6 +41,13 @@ DELETE FROM webhook_inbox WHERE (provider, endpoint, event_id) IN (SELECT provid
 DELETE FROM outbox WHERE id IN (SELECT id FROM saved.messages);
 INSERT INTO webhook_inbox TABLE saved.receipts;
 INSERT INTO outbox OVERRIDING SYSTEM VALUE TABLE saved.messages"""
+INBOX_SCAN = "SELECT count(*) FROM webhook_inbox WHERE outcome = 'none'"
+RECEIPT = "received_at, provider, endpoint, event_id, event_type, outcome, deliveries, attempts, processed_at, last_error"
+COPY_RECEIPTS = "COPY webhook_inbox (%s) TO STDOUT" % RECEIPT
+# An event's state, attempts and time of processing depend on its forwards, so this is the least that a correct export reads.
+COPY_JOINED = """COPY (SELECT received_at, provider, endpoint, event_id, i.event_type, outcome, deliveries, o.attempts, published_at, o.last_error
+                         FROM webhook_inbox AS i LEFT JOIN outbox AS o ON source_event_id = event_id) TO STDOUT"""
+COPY_PAYLOADS = "COPY webhook_inbox (%s, payload) TO STDOUT" % RECEIPT
 ROWS = [
     Row("alerts run", CONNECT),
     Row("status", CONNECT, codes=(0, 1, 2)),
@@ -51,6 +58,16 @@ ROWS = [
     Row("worker --drain", CONNECT),
 
     Row("list", CONNECT),
+    Row("list --state ignored", INBOX_SCAN),
+    Row("list --state paused", INBOX_SCAN),
+
+    Row("export", COPY_RECEIPTS),
+    Row("export --format jsonl", COPY_JOINED),
+    Row("export --format csv", COPY_RECEIPTS),
+    Row("/export?format=csv", COPY_RECEIPTS),
+    Row("export --payloads", COPY_PAYLOADS),
+    Row("export --state dead-lettered"),
+    Row("export --failed"),
 
     Row("find cus_C0000x12", SCAN, NO_INDEX),
     Row("find C0000x12@example.com", SCAN_REQUESTS, NO_INDEX),  # an address is also sought in the raw body and the headers

@@ -20,6 +20,7 @@ HISTORY_PAGES = ["/outbox?state=skipped", "/outbox?state=skipped&sink=app", "out
 QUEUE_ROWS = ("SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = t.relid)"
               " FROM pg_stat_user_tables AS t WHERE relname = 'hookonce_queue'")
 LOOKUPS = "SELECT sum(idx_scan) FROM pg_stat_user_tables"
+HISTORY_ROWS = "SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_user_tables WHERE relname IN ('webhook_inbox', 'outbox')"
 NUMBER = "substr(event_id, 5)::integer"
 # Gives the events every combination of a receipt's state with those of one or two forwards.
 MIX = """
@@ -33,6 +34,19 @@ UPDATE webhook_inbox SET processed_at = NULL, outcome = NULL, attempts = {n} % 1
        last_error = CASE WHEN {n} % 13 > 2 THEN 'P0001 no' END,
        available_at = CASE {n} % 13 WHEN 4 THEN 'infinity' WHEN 1 THEN '9030-01-01' ELSE now() END
  WHERE {n} % 13 < 5""".format(n=NUMBER)
+# After MIX: gives a tenant receipts with the same ids and times but no forwards, lets handlers process some receipts, makes
+# some forwards arrive long after their events, and replays some by SQL, which leaves them in no queue.
+ODDITIES = """
+INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, received_at, processed_at, outcome)
+SELECT provider, 'billing/acme', event_id, event_type, payload, received_at, received_at, 'ignored' FROM webhook_inbox WHERE {n} % 5 = 0;
+UPDATE webhook_inbox SET outcome = 'processed' WHERE outcome = 'ignored' AND {n} % 17 < 3;
+INSERT INTO outbox (sink, aggregate_type, aggregate_id, event_type, payload, source_provider, source_endpoint, source_event_id,
+                    published_at, delivered_to, attempts)
+SELECT 'late', 'forward:late', event_id, event_type, payload, provider, endpoint, event_id, now(), '{{late}}', 3
+  FROM webhook_inbox WHERE {n} % 15 = 0;
+UPDATE outbox SET published_at = NULL WHERE sink = 'late' AND id % 4 = 0""".format(n=NUMBER)
+# Makes the history that of a site that only forwards.
+ONLY_FORWARDED = "UPDATE webhook_inbox SET outcome = 'ignored'"
 
 
 class Backlog(hook.Case):
@@ -186,6 +200,63 @@ class Backlog(hook.Case):
             self.assertGreater(len(expected), 4, state)
             self.assertEqual(self.listed("-n 500 --state " + state), expected)
             self.assertEqual(self.listed("-n 2 --page 2 --state " + state), expected[2:4])
+
+    def exported(self, options):
+        return [json.loads(line) for line in self.output("export " + options).splitlines()]
+
+    @hook.long
+    def test_every_set_of_states_agrees_with_the_view(self):
+        columns = "event_id", "endpoint", "state", "attempts", "last_error"
+        self.site.grow(400)
+        self.db.sql(MIX + ";" + ODDITIES)
+        self.db.sql("UPDATE webhook_inbox SET received_at = received_at - (400 - %s) / 50 * interval '2 days'" % NUMBER)
+        self.db.sql("UPDATE outbox SET created_at = received_at FROM webhook_inbox WHERE event_id = source_event_id AND sink <> 'late'")
+        view = self.db.sql("SELECT %s FROM hookonce_receipts ORDER BY received_at, event_id, endpoint" % ", ".join(columns))
+
+        def values(events):
+            return [tuple("" if event[name] is None else str(event[name]) for name in columns) for event in events]
+
+        self.assertEqual(values(self.exported("")), view)
+        for states in ("waiting", "working", "failing", "resting", "paused", "processed", "ignored", "processed,ignored",
+                       *("ignored," + state for state in ("waiting", "working", "failing", "resting", "paused")), "processed,failing"):
+            expected = [row for row in view if row[2] in states.split(",")]
+            self.assertEqual(values(self.exported("--state " + states)), expected, states)
+            self.assertCountEqual(values(json.loads(self.output("list --json -n 1000 --state " + states))), expected, states)
+
+    def test_an_event_is_processed_when_its_last_work_finishes(self):
+        self.site.grow_history(3)
+        self.db.sql("UPDATE webhook_inbox SET processed_at = '2026-03-01 12:00:00Z';"
+                    "UPDATE outbox SET published_at = CASE id WHEN -2 THEN '2026-03-01 12:00:13Z'::timestamptz"
+                    " WHEN -4 THEN '2026-03-01 11:59:00Z' END WHERE sink IS NOT NULL")
+        expected = {"old_1": "2026-03-01T12:00:13Z", "old_2": "2026-03-01T12:00:00Z", "old_3": None}
+        self.assertEqual({event["event_id"]: event["processed_at"] for event in self.exported("")}, expected)
+        self.assertEqual({name: json.loads(self.output("show --json " + name))[0]["processed"] for name in expected}, expected)
+
+    @hook.long
+    def test_a_history_is_read_in_bulk(self):
+        """An export looks up each event's forwards once. A filter that finds nothing looks up hardly any.
+        Each reads an event's two messages once, and its receipt at most twice."""
+        def check(statistics):
+            events = self.site.history
+            self.assertLess(self.cost("export", LOOKUPS), 1.1 * events, statistics)
+            self.assertLess(self.cost("export", HISTORY_ROWS), 4.5 * events, statistics)
+            for what in "list -n 5 --state ignored", "list -n 5 --state ignored,dead-lettered", "export --state ignored":
+                self.assertLess(self.cost(what, LOOKUPS), 0.1 * events, (what, statistics))
+                self.assertLess(self.cost(what, HISTORY_ROWS), 4.5 * events, (what, statistics))
+
+        self.site.grow_history(5000)
+        self.db.sql(ONLY_FORWARDED)
+        check("missing")
+        self.db.sql("ANALYZE")
+        check("current")
+
+        self.db.sql("TRUNCATE webhook_inbox, outbox, hookonce_attempts, hookonce_history, webhook_failures")
+        self.site.history = 0
+        self.site.grow_history(2)
+        self.db.sql("ANALYZE")
+        self.site.grow_history(5000)
+        self.db.sql(ONLY_FORWARDED)
+        check("stale")
 
     def test_old_dead_letters_below_newer_events(self):
         self.site.grow(2000, ["dead-lettered"])

@@ -122,8 +122,10 @@ class RowLevelSecurity(Roles):
         self.db.sql("ALTER TABLE webhook_inbox FORCE ROW LEVEL SECURITY")
         self.assertEqual(self.seen_by(owner), (True, ["schema_unusable"]))
         self.assertAllSee("schema_unusable")
-        self.assertIn("hides rows of hookonce_receipts", self.hookonce("export", code=None).stderr)
-        self.assertIn("evt_1", self.ok("list"))  # it reads the table, as a role that sees every row
+        self.assertIn("evt_1", self.ok("export"))  # it reads the table, as a role that sees every row
+        self.db.sql("ALTER VIEW hookonce_forwards OWNER TO %s; ALTER TABLE outbox ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;"
+                    "CREATE POLICY p ON outbox TO %s, %s USING (true)" % (owner, self.web, self.monitor))
+        self.assertIn("hides rows of hookonce_forwards", self.hookonce("export", code=None).stderr)
         self.follow_advice(owner)
         self.assertIn("evt_1", self.ok("export"))
 
