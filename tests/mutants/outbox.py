@@ -118,7 +118,7 @@ MUTANTS = {
          ["outbox/test_recovery.py::Recovery::test_bad_message_has_five_early_retries"]),
         ("outbox: a 502 throttles the sink", [("src/outbox/sink/http.c", "throttles = code == 429 ||", "throttles = code == 429 || code == 502 ||")],
          ["outbox/test_failure_isolation.py::Isolation::test_one_drain_gets_past_bad_messages"]),
-        ("turns: concurrency = 1 counts one process", [("src/outbox/queue/turns.sql", "> now()) AS taken", "IS NULL) AS taken")],
+        ("turns: concurrency = 1 counts one process", [("src/outbox/queue/turns.sql", "::integer - running)", "::integer)")],
          ["outbox/test_turns.py::Turns::test_killed_process_frees_the_turn_with_its_timeout"]),
         ("turns: two claims take the turn at once", [("src/postgres/locks.sql", "::integer, 47", "::integer, pg_backend_pid()")],
          ["outbox/test_turns.py::Turns::test_claim_sees_a_lease_that_is_committed_while_it_waits"]),

@@ -41,7 +41,7 @@ class Prompts(hook.Case):
         seen = self.converse(("Provider", ""), (FORWARD, "Yes"), ("application's webhook URL", ROUTE), ("URL path", "/pay"), ("Web server", "none"))
         self.assertRegex(seen, "(?s)Forwarding needs a dispatcher|responder sends each forward")
         self.assertIn("https://YOUR.SITE/pay", seen)
-        self.assertRegex(seen, r"add the library to the route. The steps are in\s+\S*exactly-once.md")
+        self.assertRegex(seen, r"add the library to the route. The steps are in\s+.*/exactly-once.md")
 
     def test_no(self):
         seen = self.converse(("Provider", ""), (FORWARD, "no"), ("Web server", "none"))

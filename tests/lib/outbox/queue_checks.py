@@ -8,6 +8,7 @@ from queue_schedule import DELIVERED, REFUSED, Attempt, lease_seconds
 
 DEFAULT_MAX_ATTEMPTS = 100
 DRAIN_SECONDS = 20
+SHARED_LIMIT = 16
 PACED_FAILURES = 40  # after so many at a sink, the pacing of a dead receiver may end a drain or throttle a tenant
 HAS_TURN = "state = 'sending' AND available_at > now()"  # a condition on hookonce_queue
 FINISHED = ("processed", "ignored")  # states in the view hookonce_forwards
@@ -19,10 +20,10 @@ class CheckedSite(queue_site.Site):
     connection reaches no application, so those attempts are taken from the dispatcher's log. The applications serve one
     request at a time, so simultaneous attempts are counted by their leases."""
 
-    def __init__(self, clock, seed, tenants, kinds, delays, unrouted, has_handler, max_attempts, takes_turns):
+    def __init__(self, clock, seed, tenants, kinds, delays, unrouted, has_handler, max_attempts, takes_turns, shares_turns):
         """kinds and delays: each forward's class of application, and its delay in seconds."""
         keys = {sink: ["once = on"] * kind.once + ["delay = %ds" % delays[sink]] * (delays[sink] > 0) for sink, kind in kinds.items()}
-        super().__init__(clock, tenants, keys, unrouted, has_handler, takes_turns, max_attempts)
+        super().__init__(clock, tenants, keys, unrouted, has_handler, takes_turns, shares_turns, max_attempts)
         self.seed, self.unrouted = seed, unrouted
         self.routes = [kind(self, sink, tenant, sink, delays[sink]) for sink, kind in kinds.items() for tenant in tenants]
         self.subscribers = [Plain(self, sink, "", "order") for sink in self.filters]
@@ -39,14 +40,16 @@ class CheckedSite(queue_site.Site):
 
     # What the inbox is given
 
-    def store(self, event, arrival, without=None):
+    def store(self, event, arrival, without=None, is_late=False):
         self.stored[event] = arrival
         for app in self.routes:
             if app.tenant == event.tenant and app.sink != without:
-                self.forward(app, event)
+                self.forward(app, event, is_late)
 
-    def forward(self, app, event):
+    def forward(self, app, event, is_late):
         app.queue(event, self.stored[event])
+        if is_late:
+            app.model.late.add(event)
         app.model.wanted.add(event)
         self.yield_to_leases(app, [event])
 
@@ -128,7 +131,9 @@ class CheckedSite(queue_site.Site):
             self.route_messages()
         if app is not self.app_of(app.sink, event) or not self.takes(app, event) and event not in app.unfiltered:
             app.report(["%r is sent, although this destination does not take it" % (event,)])
-        if self.takes_turns and self.db.count("hookonce_queue", "sink = '%s' AND %s" % (app.sink, HAS_TURN)) > 1:
+        if self.shares_turns and app in self.routes:
+            app.report(self.faults_of_shared_turn(app, event))
+        elif self.takes_turns and self.db.count("hookonce_queue", "sink = '%s' AND %s" % (app.sink, HAS_TURN)) > 1:
             app.report(["%r is sent while another attempt has the turn" % (event,)])
         response = app.choose(event, self.flaky)
         self.note("    %s gets %r: commits %s, responds %s, echo %s%s" % (
@@ -140,6 +145,24 @@ class CheckedSite(queue_site.Site):
             interruption()
             self.hanging_sink = None
         return response.status, headers
+
+    def faults_of_shared_turn(self, app, event):
+        """The event must overlap no related one. Without an order, it must not pass a related one that is still untried either.
+        test_related_choice.py has the model of the spacing."""
+        rows = self.db.sql("SELECT source_event_id, %s, attempts = 0 AND last_error IS NULL"
+                           "  FROM hookonce_queue AS q, LATERAL (SELECT source_event_id FROM outbox WHERE id = message_id) AS message"
+                           " WHERE sink = '%s'" % (HAS_TURN, app.sink))
+        if sum(is_running == "t" for _, is_running, _ in rows) > SHARED_LIMIT:
+            yield "%r exceeds the limit on attempts" % (event,)
+        for name, is_running, is_untried in rows:
+            other = self.events[name]
+            if other == event or not app.model.are_related(event, other):
+                continue
+            if is_running == "t":
+                yield "%r overlaps the related %r" % (event, other)
+            is_live = not {event, other} & (app.model.late | app.model.resent)
+            if app.sink == "unordered" and is_untried == "t" and is_live and app.model.arrivals[other] < app.model.arrivals[event]:
+                yield "%r passes the related %r" % (event, other)
 
     def serve_probe(self, destination, headers):
         app = self.apps[destination]

@@ -12,6 +12,7 @@ from simulated_time import HOUR, MINUTE
 
 STEPS = 20
 FIRST_SEED_WITH_TURNS = 1000  # from this seed on, every sink has concurrency = 1, and several processes share a drain
+FIRST_SEED_WITH_SHARED_TURNS = 2000  # from this one on, the forwards have the default instead
 DRAINS = 24  # a history that has had so many begins no further episode, which keeps it cheap
 AGGREGATES = "abc"
 NEW = ("accepted", "processed")  # outcomes of a delivery
@@ -35,7 +36,7 @@ class History(CheckedSite):
         super().__init__(clock, seed, tenants=chance.choice((("",), ("",), ("acme", "zeta"))), kinds=kinds,
                          delays={sink: 5 * (chance.random() < 0.07) for sink in FORWARDS}, unrouted=chance.choice(list(FORWARDS)),
                          has_handler=chance.random() < 0.5, max_attempts=chance.choice((4, DEFAULT_MAX_ATTEMPTS, DEFAULT_MAX_ATTEMPTS)),
-                         takes_turns=seed >= FIRST_SEED_WITH_TURNS)
+                         takes_turns=seed >= FIRST_SEED_WITH_TURNS, shares_turns=seed >= FIRST_SEED_WITH_SHARED_TURNS)
         self.weights = {**self.WEIGHTS, **{name: weight for name, weight in self.OPTIONAL.items() if chance.random() < 0.7}}
         self.shuffles = chance.random() < 0.6
         self.spooled, self.drains = {}, 0
@@ -106,7 +107,7 @@ class History(CheckedSite):
             if missing:
                 self.operate("reconcile", "billing" + (tenant and "/" + tenant), "--since", self.timestamp(self.began), "--type", EVENT_TYPE)
             for event in missing:
-                self.store(event, event.created + 1)
+                self.store(event, event.created + 1, is_late=True)
 
     def spooled_event(self):
         event, = self.create_events(1)
@@ -118,7 +119,7 @@ class History(CheckedSite):
         if self.spooled:
             for event, arrival in self.spooled.items():
                 if event not in self.stored:
-                    self.store(event, arrival)
+                    self.store(event, arrival, is_late=True)
             self.spooled = {}
             self.dispatch("worker", conf="spool", flaky=True)
 
@@ -132,7 +133,7 @@ class History(CheckedSite):
         if missed:
             self.run("forward", self.unrouted, "--since", self.timestamp(self.began), "--yes")
         for event in missed:
-            self.forward(self.app_of(self.unrouted, event), event)
+            self.forward(self.app_of(self.unrouted, event), event, is_late=True)
 
     # Dispatchers
 

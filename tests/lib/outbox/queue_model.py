@@ -9,6 +9,14 @@ class Event(collections.namedtuple("Event", "number aggregate tenant created")):
     def __repr__(self):
         return "evt_%d_%s" % self[:2]
 
+    @property
+    def customer(self):
+        """Every third event names a customer, which relates events of different objects."""
+        return None if self.number % 3 else "cus_1"
+
+    def shares_key(self, other):
+        return self.aggregate == other.aggregate or self.customer is not None and self.customer == other.customer
+
 
 class Model:
     """What the inbox knows, so a restore of the inbox restores this too. `applied` is always the application's list of effects."""
@@ -20,6 +28,7 @@ class Model:
         self.discarded = set()  # skipped or superseded: not sent again, unless the operator names them
         self.ahead = set()  # these were being sent when another event was queued, which therefore cannot precede them
         self.resent = set()  # these had been finished, and were queued again
+        self.late = set()  # these were spooled, fetched or backfilled
         self.named = {}  # by unfinished event: how many were queued when the operator named it
 
     def queue(self, event, arrival):
@@ -47,6 +56,10 @@ class Model:
         """A resend leaves out what is outdated at that moment, even if the newer event is skipped afterwards."""
         self.resent |= set(self.arrivals) - set(unfinished)
         self.wanted = {event for event in self.wanted if not self.outdated(event)}
+
+    def are_related(self, first, second):
+        """An event that was queued late, or again, has no keys."""
+        return first.tenant == second.tenant and (first.shares_key(second) or bool({first, second} & (self.late | self.resent)))
 
     def precedes(self, first, second):
         """order goes by arrival. latest goes by the provider's time, and sends ties in the order of their arrival."""

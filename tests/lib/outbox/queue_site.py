@@ -30,7 +30,7 @@ def message_type(event):
 
 
 def body_of(event):
-    return hook.event(repr(event), EVENT_TYPE, {"id": event.aggregate, "message": message_type(event)}, created=event.created)
+    return hook.event(repr(event), EVENT_TYPE, {"id": event.aggregate, "customer": event.customer, "message": message_type(event)}, created=event.created)
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -97,13 +97,15 @@ class Site:
     Commands and dispatchers read the configuration "conf", which the operator edits. "responder" is the same without edits,
     "spooling" has a spool and no database, "spool" has both, and "unrouted" lacks one forward."""
 
-    def __init__(self, clock, tenants, forwards, unrouted, has_handler, takes_turns, max_attempts):
+    def __init__(self, clock, tenants, forwards, unrouted, has_handler, takes_turns, shares_turns, max_attempts):
         """tenants: their names, or only "". forwards: further keys for each of FORWARDS. takes_turns: every sink has concurrency = 1.
-        It then also has the key max_attempts, because its schedule depends on that limit, and a worker has no option for it."""
+        It then also has the key max_attempts, because its schedule depends on that limit, and a worker has no option for it.
+        shares_turns: the forwards have no such line, and so the default."""
         self.clock, self.began, self.log, self.faults = clock, clock.advance_to_monday(), [], []
         self.db, self.dump, self.responder, self.processes = hook.Database(), None, None, []
         self.dir = pathlib.Path(tempfile.mkdtemp(dir="/var/tmp"))  # a spool must not be on a tmpfs
         self.tenants, self.forward_keys, self.takes_turns, self.max_attempts = tenants, forwards, takes_turns, max_attempts
+        self.shares_turns = shares_turns
         self.filters = dict.fromkeys(MESSAGE_SINKS if has_handler else (), MESSAGE_TYPES)  # None: the sink is removed
         self.servers = {sink: Server(self, Route) for sink in (*forwards, *self.filters)}
         self.api = Server(self, Api)
@@ -143,7 +145,7 @@ class Site:
                  "api = " + self.api.url, "api_key = %s.key" % files, *("forward = " + sink for sink in forwards)]
         for sink in forwards:
             lines += ["[sink %s]" % sink, "url = %s/%s%s/events" % (self.servers[sink].url, sink, tenant and "/" + tenant), "timeout = 3m",
-                      limit or "concurrency = 16", FORWARDS[sink], *self.forward_keys[sink]]
+                      limit.removeprefix("concurrency = 1\n" * self.shares_turns) or "concurrency = 16", FORWARDS[sink], *self.forward_keys[sink]]
         for sink, types in self.filters.items():
             if types:
                 lines += ["[sink %s]" % sink, "type = http", "url = %s/%s/events" % (self.servers[sink].url, sink), "timeout = 3m",
