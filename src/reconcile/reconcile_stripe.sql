@@ -55,7 +55,8 @@ SELECT event_id, event_type, payload #>> '{related_object,url}', payload ->> 'co
 -- name: reconcile_store_object
 -- with: reconciled
 -- Stores the object in the payload of the event at data.object, where other events have theirs. Makes the receipt
--- due again, and resolves its review.
+-- due again, and resolves its review. If the search index already covers the receipt, it lacks the object's words, so
+-- it gets a row that makes every search read the receipt. The caller holds lock_search_index.
 WITH given AS (
   UPDATE webhook_inbox
      SET payload = payload || jsonb_build_object('data',
@@ -63,7 +64,10 @@ WITH given AS (
                 ELSE '{}' END || jsonb_build_object('object', $object)),
          attempts = 0, available_at = now()
    WHERE provider = $provider AND endpoint = $endpoint AND event_id = $event_id AND processed_at IS NULL
-  RETURNING provider, endpoint, event_id
+  RETURNING provider, endpoint, event_id, received_at
+), searchable AS (
+  INSERT INTO hookonce_index (since, until, words)
+  SELECT received_at, received_at, '{}' FROM given WHERE received_at <= (SELECT max(until) FROM hookonce_index)
 )
 UPDATE webhook_reviews AS r SET resolved_at = now(), note = 'its object was fetched'
   FROM given AS g

@@ -1350,6 +1350,16 @@ class Thin(Case):
         self.assertEqual(self.db.sql("SELECT outcome FROM webhook_inbox"), [("processed",)])
         self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), 0)
 
+    def test_a_fetched_object_is_found_although_its_event_was_indexed(self):
+        api = self.meter_api()
+        api.objects[self.url]["customer"] = "cus_fetched"
+        self.configure_api(api)
+        self.deliver(json.dumps(self.event).encode(), "parked")
+        self.db.sql("UPDATE webhook_inbox SET received_at = received_at - interval '10 minutes'")
+        self.assertEqual((self.hookonce("find", "cus_fetched").stdout, self.db.count("hookonce_index")), ("no matching events\n", 1))
+        self.assertIn(" fetched\n", self.run_()[0])
+        self.assertEqual([row["event_id"] for row in json.loads(self.hookonce("find", "cus_fetched", "--json").stdout)], [self.event["id"]])
+
     @hook.slow
     def test_many_objects(self):
         """All objects that are wanted are fetched, however many."""
