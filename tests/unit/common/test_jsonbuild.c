@@ -2,6 +2,7 @@
 
 #include <criterion/criterion.h>
 #include <json-c/json_object.h>
+#include <stdio.h>
 #include <string.h>
 
 /* Guards that copied members keep their bytes, which a forward sends on. */
@@ -79,6 +80,31 @@ Test(jsonbuild, spells_bytes_for_jsonb)
     jsonbuild_bytes(jsonbuild_new_object(&json), "\xff", "\"\n\0\xc3\xa9", 5);
     cr_expect_str_eq(json.data, "{\"\\ufffd\":\"\\u0022\\u000a\\ufffd\xc3\xa9\"}");
     buf_release(&json);
+}
+
+/* Guards that a long text is escaped like a short one, wherever the byte stands in a block. */
+Test(jsonbuild, quotes_every_byte_at_every_place)
+{
+    enum { LENGTH = 40 };
+
+    for (int byte = 0; byte <= 0xff; byte++) {
+        const bool plain = byte >= ' ' && byte < 0x80 && byte != '"' && byte != '\\';
+        char text[LENGTH], spelled[16] = {(char)byte}, expected[2 * LENGTH];
+
+        if (!plain)
+            snprintf(spelled, sizeof(spelled), "\\u%04x",
+                     byte == 0 || byte >= 0x80 ? 0xfffd : byte);
+        for (int at = 0; at < LENGTH; at++) {
+            SCOPED(buf) json = BUF(sizeof(expected));
+
+            memset(text, 'a', sizeof(text));
+            snprintf(expected, sizeof(expected), "\"%.*s%s%.*s\"", at, text, spelled,
+                     LENGTH - at - 1, text);
+            text[at] = (char)byte;
+            jsonquote(text, sizeof(text), &json);
+            cr_assert_str_eq(json.data, expected, "byte %d at %d", byte, at);
+        }
+    }
 }
 
 /* Guards that a document which does not fit is reported, wherever it is cut. */
