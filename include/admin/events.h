@@ -73,7 +73,7 @@ enum status events_other_endpoints(struct db *db, const char *endpoint,
                                    struct db_rows **rows) MUST_CHECK;
 
 enum events_action {
-    EVENTS_RETRY,           /* failed and dead-lettered events */
+    EVENTS_RETRY,           /* failed and dead-lettered events; moves named pending ones */
     EVENTS_RETRY_IGNORED,   /* without a handler, or filtered out; skipped ones only by id */
     EVENTS_REPLAY,          /* processed events */
     EVENTS_RETRY_OR_REPLAY, /* those of EVENTS_RETRY and of EVENTS_REPLAY */
@@ -93,12 +93,17 @@ struct events_change {
     struct {
         int64_t count;
         const char *ids, *replay_ids; /* arrays; NULL: none */
+        const char *pending_ids;      /* an array of those that are named to be moved; NULL: none */
         int64_t replays; /* delivered forwards; a replay removes their mark and changes their key */
         int64_t superseded; /* finished ones that are left out, because of latest = on */
         /* Private. */
         const struct conf *conf;
         struct db_rows *rows, *filtered;
     } forwards;
+    struct {
+        struct db_rows *plan; /* from queue_plan_move; NULL: no pending forward is named */
+        int64_t events;       /* selected events of which nothing is retried, but a forward moves */
+    } move;
 };
 
 /* Selects the events that the action applies to. Ignored events must pass their endpoint's filters
@@ -108,7 +113,7 @@ enum status events_select(struct db *db, const struct conf *conf,
 /* Changes those of the selected events that still qualify, and resolves their reviews. */
 enum status events_apply(struct db *db, const struct events_change *change, struct actor *actor,
                          int64_t *changed) MUST_CHECK;
-/* The same in the caller's transaction, without an audit log entry. */
+/* The same in the caller's transaction, without an audit log entry. It moves no forward. */
 enum status events_write(struct db *db, const struct events_change *change, const char *note,
                          int64_t *changed) MUST_CHECK;
 /* Replays delivered forwards alone, in the caller's transaction, which audit_begin has begun with

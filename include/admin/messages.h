@@ -84,6 +84,7 @@ enum status messages_name_sinks(struct db *db, const struct message_filter *filt
 struct messages_excluded {
     int64_t superseded; /* finished forwards that latest = on has made obsolete */
     int64_t redacted;
+    int64_t queued;  /* untried and due, so a retry would change nothing */
     int64_t sending; /* counted only for a resend */
 };
 enum status messages_count_excluded(struct db *db, const struct message_filter *filter,

@@ -38,6 +38,25 @@ enum status queue_resend_delivered(struct db *db, const char *ids, const char *r
 /* Discards deliveries. A dispatcher then unblocks those that wait for them. */
 enum status queue_skip(struct db *db, const char *ids, const char *sink) MUST_CHECK;
 
+enum { QUEUE_MOVE_NAMES = 10 }; /* the most events that a column below names */
+/* The columns of a plan to move forwards to the front. */
+enum {
+    QUEUE_MOVE_IDS,           /* an array of all forwards that move; null: none */
+    QUEUE_MOVE_EVENTS,        /* an array of their events' keys, as in admin/selection.h */
+    QUEUE_MOVE_EARLIER,       /* how many of those events move only because they are related */
+    QUEUE_MOVE_EARLIER_NAMES, /* the ids of the first ones */
+    QUEUE_MOVE_DELAYED,       /* how many events lose the rest of their delay */
+    QUEUE_MOVE_FIRST,         /* how many of the given events are at the front already */
+    QUEUE_MOVE_BLOCKERS,      /* the ids of failed events for which they still wait; null: none */
+};
+/* Plans to move the untried ones among these forwards, and the earlier ones that are related to
+ * them. Needs no lock, and no transaction may be open. The caller frees the one row. */
+enum status queue_plan_move(struct db *db, const char *ids, struct db_rows **plan) MUST_CHECK;
+/* Moves those of a plan's forwards that are still untried. They need no queue_lock, and no hold is
+ * lifted. This keeps claims waiting, so commit soon. The caller frees *moved, whose one value is an
+ * array of their ids, or null. */
+enum status queue_move(struct db *db, const char *ids, struct db_rows **moved) MUST_CHECK;
+
 /* Ends the backoff of the deliveries to a destination, SINK or SINK/TENANT. Locks them itself. */
 enum status queue_make_due(struct db *db, const char *destination) MUST_CHECK;
 

@@ -37,8 +37,8 @@ struct queue_progress {
 
 /* Runs the query of a look. Its first two columns are due, and the milliseconds until next_due or
  * null. The caller frees *rows, which may have further columns. */
-enum status queue_look_query(struct db *db, const char *sql, struct queue_outlook *outlook,
-                             struct db_rows **rows) MUST_CHECK;
+enum status queue_look_query(struct db *db, const char *sql, const struct db_params *params,
+                             struct queue_outlook *outlook, struct db_rows **rows) MUST_CHECK;
 
 /* The functions for one kind of queue. On each call the session is ready and its deadline set. */
 struct queue_kind {

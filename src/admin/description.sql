@@ -18,9 +18,10 @@ SELECT (EXISTS (SELECT FROM hookonce_actions WHERE command LIKE 'purge%' AND cha
 -- The first few endpoints and sinks for which an action's work will wait: whether it is a sink, its name and its state.
 -- The work is that of the events $keys, the messages $ids, the message of $review, $endpoint ('': any) and
 -- $sink. A name covers its tenants. $resumes: the action ends the endpoint's pause, and restarts no sink that is gone.
+-- Neither does a move to the front, whose forwards are $moved.
 WITH work (endpoint, sink) AS (
   SELECT split_part(key, ' ', 2), NULL FROM unnest($keys::text[]) AS key
-  UNION SELECT source_endpoint, sink FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
+  UNION SELECT source_endpoint, sink FROM outbox WHERE id = ANY ((SELECT $ids::bigint[] || $moved::bigint[])::bigint[])
   UNION SELECT source_endpoint, q.sink FROM hookonce_queue AS q JOIN outbox ON id = q.message_id
          WHERE $sink::text IS NULL AND id = ANY ((SELECT $ids::bigint[])::bigint[])
   UNION SELECT source_endpoint, sink FROM outbox WHERE idempotency_key = (SELECT event_id FROM webhook_reviews WHERE id = $review)
@@ -29,7 +30,7 @@ WITH work (endpoint, sink) AS (
   SELECT false, endpoint, 'paused' FROM hookonce_pauses WHERE NOT $resumes
   UNION ALL
   SELECT true, name, CASE WHEN paused_at IS NULL THEN 'gone' ELSE 'paused' END FROM hookonce_sinks
-   WHERE paused_at IS NOT NULL OR gone AND $resumes
+   WHERE paused_at IS NOT NULL OR gone AND ($resumes OR $ids::bigint[] IS NULL AND $moved::bigint[] IS NOT NULL)
 )
 SELECT DISTINCT holds.*
   FROM holds, work, LATERAL (SELECT CASE WHEN is_sink THEN sink || coalesce(substring(endpoint FROM '/.*'), '') ELSE endpoint END) AS w (own)

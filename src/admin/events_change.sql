@@ -74,6 +74,7 @@ SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_f
 -- $rules: as written by queue_rules.
 -- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number),
 -- the delivered ones among them (ids, number), and the number of superseded forwards that were left out.
+-- With $takes_pending, also returns the untried forwards of the events of which nothing has failed; null if there are none.
 WITH matching AS NOT MATERIALIZED (
   SELECT provider, endpoint, event_id, processed_at IS NULL AS unprocessed, :receipt_state AS receipt_state
     FROM webhook_inbox WHERE :event_scope AND :among_rows
@@ -119,7 +120,10 @@ WITH matching AS NOT MATERIALIZED (
 )
 SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE receipts UNION SELECT key FROM chosen),
        array_agg(id), count(*), array_agg(id) FILTER (WHERE replayed), count(*) FILTER (WHERE replayed),
-       (SELECT count(*) FROM wanted WHERE superseded)
+       (SELECT count(*) FROM wanted WHERE superseded),
+       (SELECT array_agg(id) FROM with_event_state
+         WHERE $takes_pending AND state = STATE_PENDING AND NOT failed AND receipt_state NOT IN (STATE_RETRYING, STATE_DEAD, 'paused')
+           AND $cause IS NULL AND ($states IS NULL OR STATE_PENDING = ANY (string_to_array($states, ' '))))
   FROM chosen
 
 -- name: receipt_confirmed
@@ -201,6 +205,17 @@ WITH chosen AS (
   RETURNING 1
 )
 SELECT array_agg(id), (SELECT count(*) FROM remembered) FROM chosen
+
+-- name: events_remember_move
+-- Writes the history of the events whose forwards $ids have been moved. Returns $changed, plus the number of those events
+-- that are not among the keys $retried.
+WITH remembered AS (
+  INSERT INTO hookonce_history (provider, endpoint, event_id, at, what)
+  SELECT DISTINCT provider, endpoint, event_id, now(), current_setting('hookonce.action') FROM hookonce_forwards
+   WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
+  RETURNING :event_key AS key
+)
+SELECT count(*) + $changed FROM remembered WHERE (key IN (SELECT unnest((SELECT $retried::text[])))) IS NOT TRUE
 
 -- name: events_filtered
 -- with: filters

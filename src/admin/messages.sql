@@ -54,12 +54,20 @@ CASE WHEN sink IS NOT NULL AND aggregate_id = concat(nullif(split_part(source_en
   WHERE o.id = message.wanted AND o.published_at IS NOT NULL AND under.place IS NOT NULL
     AND NOT ($overrules AND o.skipped_at IS NOT NULL)) IS TRUE
 
+-- name: message_queued
+-- with: message_list
+-- A part: this row of "messages" is untried, and waits only for its turn or for the end of a hold, not for a time.
+(state IN (STATE_PENDING, STATE_BLOCKED)
+ AND (SELECT bool_and(q.available_at <= now()) FROM hookonce_queue AS q
+       WHERE q.message_id = messages.id AND coalesce(q.sink = $sink, true)) IS TRUE)
+
 -- name: messages_excluded
 -- with: message_list
 -- The members of struct messages_excluded. Follows the definition of "messages".
 SELECT count(*) FILTER (WHERE superseded), count(*) FILTER (WHERE redacted AND NOT superseded),
-       count(*) FILTER (WHERE state = 'sending')
-  FROM (SELECT state, redacted, :message_superseded AS superseded FROM messages WHERE :messages_filter OFFSET 0) AS matching
+       count(*) FILTER (WHERE queued), count(*) FILTER (WHERE state = 'sending')
+  FROM (SELECT state, redacted, :message_superseded AS superseded, :message_queued AS queued
+          FROM messages WHERE :messages_filter OFFSET 0) AS matching
 
 -- name: messages_attempts
 -- A column: the failed attempts of the row m of "deliveries", as JSON. A sink has no row once it is removed or its

@@ -209,6 +209,8 @@ static enum status select_and_apply(struct page *p, struct events_change *change
     status = events_apply(p->db, change, actor, &changed);
     if (status == ST_OK)
         action_report(p, changed > 0, "%" PRId64 " %s%s", changed, d.words->done, d.scope);
+    p->must_be_read |=
+        change->move.plan != NULL; /* the event's page would not show what has moved */
     action_check_logged(p, actor);
     return status;
 }

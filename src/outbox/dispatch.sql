@@ -22,6 +22,9 @@ WITH RECURSIVE
          (SELECT true FROM outbox WHERE published_at IS NULL AND coalesce(routing, 0) = 0 ORDER BY id LIMIT 1),
          (SELECT true FROM hookonce_queue WHERE state = 'new' ORDER BY message_id LIMIT 1)
            OR (SELECT true FROM hookonce_unsettled ORDER BY order_key LIMIT 1)
+           OR EXISTS (
+             -- include: sink_queue_stale_sinks
+           )
     FROM fronts AS f WHERE open OR state = 'sending'
 )
 SELECT * FROM outlook LEFT JOIN (

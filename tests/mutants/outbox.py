@@ -134,7 +134,7 @@ MUTANTS = {
          ["database/test_flat_costs.py::Costs::test_turns_beside_a_snapshot"]),
         ("turns: a short lease is not renewed", [("src/outbox/queue/turns.c", "lease_until >= a->since", "lease_until != a->since")],
          ["outbox/test_turns.py::Turns::test_lease_that_is_shorter_than_the_timeout_is_renewed"]),
-        ("turns: a manual retry goes to the back", [("src/outbox/queue/actions.sql", "least(waiting_since, now())", "now()")],
+        ("turns: a manual retry goes to the back", [("src/outbox/queue/actions.sql", "least(moved_to, waiting_since, now())", "now()")],
          ["outbox/test_turns.py::Turns::test_manual_retry_keeps_the_place_beside_a_busy_dispatcher"]),
         ("turns: only a retry's success is a sign", [("src/outbox/queue/record.sql", "takes_turns FROM ours", "takes_turns FROM ours WHERE attempts > 1")],
          ["outbox/test_turn_schedule.py::Places::test_success_of_another_type_is_a_sign"]),

@@ -26,7 +26,7 @@ WITH unsettled AS (
 )
 UPDATE hookonce_queue
    SET state = CASE WHEN state IN ('new', 'blocked') THEN state WHEN state = 'dead' AND order_key IS NOT NULL THEN 'new' ELSE 'pending' END,
-       available_at = least(waiting_since, now()),
+       available_at = least(moved_to, waiting_since, now()),
        attempts = 0, lease_token = NULL, first_sent_at = NULL, outage = NULL, early_retries = 0
  WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND ($sink::text IS NULL OR sink = $sink) AND state <> 'withheld'
 

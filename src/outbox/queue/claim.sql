@@ -28,20 +28,22 @@ WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state, tenant) = (w
 
 -- part: claim_candidates
 -- The due deliveries from the position "start" on that may be attempted. Further conditions and the order follow.
+-- One that an operator has moved counts as having arrived with the front, or the spacing of a backlog would keep it waiting.
 SELECT ctid AS row_version, available_at AS due_at, lease_token AS lost_token, message_id, tenant, related,
-       coalesce(waiting_since, available_at) AS arrived_at, state = 'pending' AS is_untried
+       coalesce(least(moved_to, waiting_since), available_at) AS arrived_at, state = 'pending' AS is_untried
   -- include: claim_due
   AND (available_at, message_id) > (after_at, start.after_id) AND attempts < (wanted.options ->> 'max_attempts')::integer
 
 -- part: claim_tier
 -- Locks the first due deliveries in a tier of a sink, tenant by tenant. The tier's cursor has a time only for the empty
--- tenant. With tier.newest, only a tenant's newest delivery is taken.
+-- tenant, and counts only while no forward that an operator has moved to the front may be behind it.
+-- With tier.newest, only a tenant's newest delivery is taken.
 -- At a sink that shares turns, untried deliveries are only read, because most of them may have to wait.
 SELECT of_tenant.*
   FROM unnest(tier.states) AS of_state, LATERAL (
          -- include: claim_tenants
        ) AS open, LATERAL (
-       SELECT greatest(timestamptz 'epoch', CASE WHEN open.tenant = '' THEN
+       SELECT greatest(timestamptz 'epoch', CASE WHEN open.tenant = '' AND NOT wanted.has_moved THEN
                 greatest(timestamptz 'epoch' + tier.due_us * interval '1 microsecond',
                          CASE WHEN tier.caught_up THEN now() - interval '5 seconds' END) END),
               coalesce(tier.after_id, 0)
@@ -76,13 +78,19 @@ SELECT of_tenant.*
 --              served is the tenant that the tier has served last, or "".
 --              A sink that takes turns gets its tiers, and a lower most, from turns_decide, under its number. If it shares
 --              them, the tiers are read up to its "window", and related.sql chooses among these deliveries.
+--              A forward also has keyed_by, its order. It gets nothing while it has stale deliveries (rekey.h).
 --   $forwards  {sink: the endpoint that forwards to it, or ""}
 -- Returns the CLAIM_ columns of attempt.h.
 WITH held AS (
   -- include: sink_queue_held
 ), wanted AS (
-  SELECT *, options ? 'window' AS shares FROM jsonb_each($sinks) AS given (name, options)
+  SELECT *, options ? 'window' AS shares,
+         (SELECT true FROM hookonce_queue WHERE (sink, state) = (name, 'pending') AND moved_to IS NOT NULL
+           ORDER BY moved_to LIMIT 1) IS NOT NULL AS has_moved
+    FROM (SELECT *, options ->> 'keyed_by' AS keyed_by FROM jsonb_each($sinks) AS given (name, options)) AS wanted
    WHERE name NOT IN (TABLE held)
+     AND NOT
+     -- include: sink_queue_has_stale
      AND name NOT IN (SELECT key FROM jsonb_each_text($forwards) JOIN hookonce_pauses ON endpoint = value)
 ), due AS (
   SELECT of_sink.*, (options ->> 'lease_ms')::float8 AS lease_ms, shares FROM wanted, LATERAL (

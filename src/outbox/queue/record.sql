@@ -73,7 +73,7 @@ SELECT
                      WHEN outcome = 'returned' AND attempts = 1 THEN 'pending' ELSE 'retrying' END,
                 CASE WHEN outcome = 'running' THEN token END, attempts - (outcome = 'returned')::integer,
                 -- An untried delivery that was never started keeps its place. So does a retry that had the turn.
-                CASE WHEN outcome = 'returned' AND (attempts = 1 OR takes_turns) THEN least(waiting_since, now())
+                CASE WHEN outcome = 'returned' AND (attempts = 1 OR takes_turns) THEN least(moved_to, waiting_since, now())
                      ELSE now() + make_interval(secs => wait) END,
                 CASE WHEN seen THEN first_sent_at END,
                 CASE WHEN adds_to_error THEN concat_ws('; ', last_error, error) ELSE coalesce(error, last_error) END,

@@ -20,7 +20,7 @@ CASE WHEN (SELECT true FROM (SELECT tenant, related FROM running
 
 -- 1. Which deliveries hold their related ones back, apart from those in the line?
 WITH running AS MATERIALIZED (
-  SELECT tenant, related, waiting_since, shared_since FROM hookonce_queue
+  SELECT tenant, related, least(moved_to, waiting_since) AS waiting_since, shared_since FROM hookonce_queue
    WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state) = (wanted.name, 'sending')
      AND (tenant, available_at) > ('', now()) AND available_at > now()
    ORDER BY tenant, available_at

@@ -23,8 +23,11 @@ enum status routing_next(struct db *db, const struct conf *conf, const char *for
                          struct routing_cursor *cursor, int *count) MUST_CHECK;
 #define ADMISSION_BATCH 250
 /* Gives up to ADMISSION_BATCH new deliveries their place in the order, and as many aggregates that
- * have lost their head a new one. *count says how many were decided. */
-enum status routing_admit(struct db *db, int *count) MUST_CHECK;
+ * have lost their head a new one. *count says how many were decided. orders: from
+ * rekey_list_orders. If some of those sinks have stale forwards, it decides nothing, and appends
+ * their names to stale, separated by spaces. */
+enum status routing_admit(struct db *db, const char *orders, int *count,
+                          struct buf *stale) MUST_CHECK;
 /* Keeps the messages that have waited over a day for their routing from the sinks that no
  * dispatcher has had before. Must succeed before routing_next and sink_state_store_routes. */
 enum status routing_exclude_new_sinks(struct db *db, const struct conf *conf) MUST_CHECK;

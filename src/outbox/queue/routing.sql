@@ -1,7 +1,7 @@
 -- Routing adds a message of the table outbox to the queue (hookonce_queue) of each sink that takes it. Filters look only
 -- at a message's kind: its aggregate type and event type. A message that no sink takes has published_at = 'infinity'.
 -- The notes at the top of sink_queue.sql apply here too.
--- import: postgres/db.sql
+-- import: outbox/queue/sink_queue.sql
 -- import: postgres/locks.sql
 
 -- part: routing_is_old
@@ -119,8 +119,12 @@ SELECT count(*), (SELECT hookonce_requeue(array_agg(id)) FROM delivery WHERE sin
 -- include: db_ordinary_planning
 
 -- name: routing_admit
--- Gives up to $most new deliveries their place in the order. Returns 0 if there was nothing to decide.
-SELECT hookonce_queue_admit($most::integer)
+-- Gives up to $most new deliveries their place in the order. Returns 0 if there was nothing to decide. If some of the
+-- sinks $orders have stale forwards (rekey.h), it admits nothing, and returns the names of those sinks too.
+SELECT CASE WHEN sinks IS NULL THEN hookonce_queue_admit($most::integer) ELSE 0 END, sinks
+  FROM (SELECT string_agg(name, ' ') FROM (
+          -- include: sink_queue_stale_sinks
+        ) AS stale_sinks) AS stale (sinks)
 -- include: db_ordinary_planning
 
 -- name: routing_ignored

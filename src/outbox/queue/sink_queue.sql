@@ -23,6 +23,25 @@ SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled
 (SELECT (ordered_at, message_id) < (q.ordered_at, q.message_id) FROM hookonce_queue
   WHERE order_key = q.order_key AND state IN ('new', 'blocked', 'dead', 'withheld') ORDER BY ordered_at, message_id LIMIT 1)
 
+-- part: sink_queue_stale
+-- The ctids of the forwards to the sink wanted.name that were not keyed by wanted.keyed_by (rekey.h). Two ranges stand for "not
+-- equal", which no index can find.
+(SELECT ctid FROM hookonce_queue
+  WHERE (state <> 'dead' OR order_key IS NOT NULL) AND sink = wanted.name AND keyed_by < wanted.keyed_by ORDER BY keyed_by)
+UNION ALL
+(SELECT ctid FROM hookonce_queue
+  WHERE (state <> 'dead' OR order_key IS NOT NULL) AND sink = wanted.name AND keyed_by > wanted.keyed_by ORDER BY keyed_by)
+
+-- part: sink_queue_has_stale
+(SELECT true FROM (
+   -- include: sink_queue_stale
+ ) AS stale LIMIT 1) IS NOT NULL
+
+-- part: sink_queue_stale_sinks
+-- Those of the sinks $orders, {sink: its order}, that have a stale forward.
+SELECT name FROM jsonb_each_text($orders) AS wanted (name, keyed_by) WHERE
+  -- include: sink_queue_has_stale
+
 -- part: sink_queue_fronts
 -- Follows WITH RECURSIVE. Defines "fronts": the earliest due time in each state of each destination, and whether that is open, so not held.
 -- It takes one index look-up for each, whatever the backlog. follows is the tenant before it in that sink and state, or empty.

@@ -173,7 +173,7 @@ WITH unyielding AS (
 --    recovery_bring_forward. A short backoff is cut only for a delivery with fewer than $hurries_below attempts.
 ), waiting AS (
   SELECT ctid AS row_version, CASE
-           WHEN early_retries < $places AND (is_long OR available_at <= now() OR attempts < $hurries_below) THEN least(waiting_since, now())
+           WHEN early_retries < $places AND (is_long OR available_at <= now() OR attempts < $hurries_below) THEN least(moved_to, waiting_since, now())
            WHEN is_long THEN now() END AS due_at
     FROM hookonce_queue AS q, LATERAL (SELECT available_at > now() + make_interval(secs => $long_backoff)) AS backoff (is_long)
    WHERE outage = $destination AND lease_token IS NULL LIMIT $most FOR NO KEY UPDATE OF q SKIP LOCKED

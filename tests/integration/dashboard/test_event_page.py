@@ -84,6 +84,18 @@ class EventPage(Case):
             self.assertEqual(list(self.buttons("event?id=" + event)), [*labels, "Show payload"], event)
 
     @hook.long
+    def test_send_first(self):
+        self.configure("forward = %s\nconcurrency = 1\norder = body:data.object.id" % self.app.url)
+        for event in "x1", "a1", "a2":
+            self.assertAnswer(self.cgi(hook.event(event, "order.paid", {"id": event[0]})), 200, "accepted")
+        self.assertEqual(self.buttons("event?id=a2", who="carl"), {})
+        notices = self.do(200, **self.buttons("event?id=a2")["Send first"]).notices
+        self.assertLessEqual({"2 moved to the front of the queue", "this includes 1 earlier related event, to keep the order: a1"}, set(notices))
+        self.assertEqual(self.db.sql("SELECT command, changed FROM hookonce_actions WHERE who = 'anna'"), [("retry a2 --endpoint shop", "2")])
+        self.forward()
+        self.assertEqual([request.headers["Hookonce-Event-Id"] for request in self.app.requests], ["a1", "a2", "x1"])
+
+    @hook.long
     def test_only_a_success_returns_to_the_event(self):
         self.dead_events("a")
         retry = self.buttons("event?id=a")["Retry now"]
