@@ -1,5 +1,6 @@
 """Guarantees 7 and 11: by default, two forwards overlap at a route only if they are unrelated, and could have without hookonce."""
 import json
+import tempfile
 import threading
 
 import hook
@@ -87,6 +88,20 @@ class Related(Dispatch):
         self.drain()
         self.hookonce("forward", "replay", "--forward", "billing", "--since", "1d", "--yes")
         self.assertEqual(self.db.count("hookonce_queue", "related IS NULL"), 3)
+
+    def test_late_events_go_alone(self):
+        """The first is backfilled, and the second comes from the spool."""
+        self.write_conf(hook.ENDPOINT)
+        self.deliver(hook.event("evt_a1", "customer.updated", {"id": "cus_a"}), "ignored")
+        directory = self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))  # a spool must not be on a tmpfs
+        lines = "spool = %s/spool" % directory, hook.ENDPOINT, "forward = " + self.route.url + "/hook"
+        self.write_conf(*lines, database="host=%s dbname=none" % hook.NOWHERE)
+        self.deliver(hook.event("evt_b1", "customer.updated", {"id": "cus_b"}), "spooled")
+        self.write_conf(*lines)
+        self.hookonce("forward", "pause", "billing")
+        self.hookonce("forward", "billing", "--since", "1d", "--yes")
+        self.drain_queue()
+        self.assertEqual(self.db.sql("SELECT count(*), count(related) FROM hookonce_queue"), [("2", "0")])
 
     def test_backlog_keeps_its_spacing(self):
         self.receive("a1", "b1", "c1", "d1", "e1", apart=10)
