@@ -467,7 +467,17 @@ static void note_signed_url(struct conf_reader *r, const struct conf_endpoint *e
     }
 }
 
-static void note_shared_turn(struct conf_reader *r, const struct conf_endpoint *e)
+/* Returns how a sink that sends one event at a time can serve its tenants side by side. */
+static const char *tenants_advice(const struct conf_sink *sink)
+{
+    if (sink->type != SINK_HTTP)
+        return "A higher concurrency with order = all sends one event at a time for each tenant";
+    if (sink->forwarded->related != NULL)
+        return "Without concurrency = 1, different tenants' events may overlap, and so may one tenant's unrelated events; order = all prevents the latter";
+    return "If the endpoint has related, and the forward has no concurrency, different tenants' events may overlap";
+}
+
+static void note_one_turn_for_tenants(struct conf_reader *r, const struct conf_endpoint *e)
 {
     char note[CONF_ERROR_MAX];
 
@@ -478,9 +488,8 @@ static void note_shared_turn(struct conf_reader *r, const struct conf_endpoint *
             continue;
         snprintf(note, sizeof(note),
                  "[%s %s] sends one event at a time for all tenants together, so one tenant's slow "
-                 "route can delay the others. A higher concurrency with order = all sends one "
-                 "event at a time for each tenant",
-                 conf_sink_section(sink), sink->name);
+                 "route can delay the others. %s",
+                 conf_sink_section(sink), sink->name, tenants_advice(sink));
         conf_note(r, e->forwards.written[i].line, note);
     }
 }
@@ -592,7 +601,7 @@ void conf_note_requests(struct conf_reader *r, const struct conf_endpoint *e)
         return;
     note_unsigned(r, e);
     note_signed_url(r, e);
-    note_shared_turn(r, e);
+    note_one_turn_for_tenants(r, e);
     note_several_secrets(r, e);
     for (int i = 0; i < e->forwards.count; i++) {
         if (e->forwards.sinks[i]->latest)

@@ -87,6 +87,14 @@ class Warnings(hook.Case):
         for text in forward, forward + "concurrency = 16", forward + "order = body:ref", GITHUB + SINK, GITHUB + "concurrency = 1":
             self.assertEqual(self.notes(text), [], text)
 
+    def test_tenants_that_wait_for_each_other(self):
+        shops = "[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\nforward = http://127.0.0.1:9/hook\n" % self.dir
+        os.mkdir(self.dir + "/tenants", 0o700)
+        for keys, advice in (("", None), ("concurrency = auto", None), ("concurrency = 16", None), ("concurrency = 1", "Without concurrency = 1"),
+                             ("related = off", "If the endpoint has related")):
+            notes = [note for _, note in self.notes(shops + keys) if "all tenants together" in note]
+            self.assertEqual([advice in note for note in notes], [True] if advice else [], keys)
+
     @hook.long
     def test_several_secrets_and_a_forward(self):
         """A test mode's secret would make its events pass as live ones. A rotation needs two, so this is no finding."""

@@ -38,7 +38,7 @@ class Configuration(hook.Case):
             self.write(text)
             checked = self.hookonce("config", code=None)
             self.assertEqual((checked.returncode, checked.stderr), (0, ""))
-            self.assertIn("\nconcurrency = 1\n", checked.stdout)
+            self.assertIn("\nconcurrency = auto\n", checked.stdout)
         self.deliver(hook.paid("evt_1"), "accepted")
         self.assertEqual(self.hookonce("dispatch", "--drain", code=None).returncode, 0)
         self.assertEqual([request.path for request in self.shop.requests], ["/stripe"])

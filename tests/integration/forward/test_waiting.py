@@ -113,7 +113,7 @@ class Tenants(Forward):
     def test_config_notes_that_one_tenant_can_delay_the_others(self):
         self.shops("ab", "concurrency = 1")
         run = self.hookonce("config", code=None)
-        self.assertIn("one tenant's slow route can delay the others", run.stdout + run.stderr)
+        self.assertIn("one tenant's slow route can delay the others. Without concurrency = 1", run.stdout + run.stderr)
 
     @hook.long
     def test_advice_of_that_note_keeps_tenants_apart(self):

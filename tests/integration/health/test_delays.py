@@ -1,6 +1,7 @@
 """Guarantee 9: the check names the real cause of a delay, and the commands that cause one say so first."""
 import json
 import os
+import re
 import subprocess
 import tempfile
 import threading
@@ -57,7 +58,20 @@ class Delays(Forward):
             self.queue(*("%d_%d" % (n, i) for i in range(3)))
             simulated_time.age(self.db, HOUR)
             texts = str(self.overdue_during_first_attempt(after=3 * MINUTE))
-            self.assertEqual(("the route cannot keep up" in texts, "raise concurrency" in texts), (busy, busy), texts)
+            self.assertEqual(("the route cannot keep up" in texts, "delete the forward's line concurrency = 1" in texts), (busy, busy), texts)
+
+    @hook.long
+    def test_the_advice_for_a_busy_route_fits_the_forward(self):
+        for n, (key, endpoint, said) in enumerate((
+                ("", "", r"cannot keep up \(see concurrency\); make the route faster.*related, were resent or arrived seconds apart"),
+                ("", "related = off", r"with one event at a time \(see related\).*set the endpoint's related"),
+                ("concurrency = 1", "related = off", "set the endpoint's related.*a forward without concurrency"))):
+            self.forward(key, endpoint=endpoint)
+            self.queue(*("%d_%d" % (n, i) for i in range(3)))
+            simulated_time.age(self.db, HOUR)
+            (_, text), = self.overdue_during_first_attempt(after=3 * MINUTE)
+            self.assertRegex(text, said)
+            self.assertNotIn("delete", text)
 
     @hook.long
     def test_route_is_busy_only_if_the_runs_follow_each_other(self):
@@ -73,6 +87,9 @@ class Delays(Forward):
             self.db.sql("DELETE FROM hookonce_pauses")
             (_, text), = self.overdue()
             self.assertEqual(("cannot keep up" in text, "concurrency" in text, "cron is late" in text), (busy, busy, not busy), text)
+        self.forward("concurrency = 1", "order = all")
+        (_, text), = self.overdue()
+        self.assertIn("order = all lets no two events overlap", text)
 
     @hook.long
     def test_monitor_role_sees_the_cause(self):
@@ -132,23 +149,24 @@ class Delays(Forward):
 
     @hook.long
     def test_backfill_and_mass_retry_say_that_live_events_wait(self):
-        def says(*command):
-            for concurrency in 16, 1:
-                self.forward("concurrency = %d" % concurrency)
+        def says(by_default, *command):
+            for concurrency, notes in ("16", []), ("1", ["one at a time: live events will"]), ("auto", [by_default]):
+                self.forward("concurrency = " + concurrency)
                 said = self.hookonce(*command, "--dry-run", code=None).stderr
-                self.assertEqual("live events will wait behind these 2" in said, concurrency == 1, (command, said))
+                self.assertEqual(re.findall("forward app sends (.*) wait behind these 2", said), notes, (command, said))
+        without_keys, with_keys = "past events one at a time: live events will", "older events first: live events may"
         self.write_conf(STRIPE)
         for name in "1", "2":
             self.deliver(event(name), "ignored")
-        says("forward", "app", "--since", "1d")
+        says(without_keys, "forward", "app", "--since", "1d")
         self.fail_once("bad1", "bad2")
-        says("retry")
-        says("forward", "retry")
+        says(with_keys, "retry")
+        says(with_keys, "forward", "retry")
         self.assertNotIn("live events", self.hookonce("retry", "bad1", "--dry-run", code=None).stderr)
         self.app.answer = lambda _: 200
         self.cli("retry", "--yes")
         self.dispatch()
-        says("forward", "replay", "--forward", "app", "--since", "1d")
+        says(without_keys, "forward", "replay", "--forward", "app", "--since", "1d")
 
     @hook.long
     def test_mass_retry_of_messages(self):

@@ -207,7 +207,7 @@ class Tenants(Site):
         self.fail_for_tenants("forward = crm\n[forward crm]\nurl = " + self.url)
         finding, = (f for f in self.findings("--endpoint", "shops/b") if "crm" in f["command"])
         self.assertEqual((finding["count"], self.say(finding["command"] + " --yes")),
-                         (2, "2 requeued\nhookonce: forward crm sends one at a time (concurrency = 1): live events will wait behind these 2\n"))
+                         (2, "2 requeued\nhookonce: forward crm sends older events first: live events may wait behind these 2\n"))
         listed = self.text("outbox?sink=shops/b")
         self.assertEqual(listed.count("invoice.paid"), 2)
         self.assertRegex(listed, r"Filtered by forward\s+shops/b")
