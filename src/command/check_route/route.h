@@ -15,6 +15,9 @@ struct route_options {
     const struct cmd_values *overrides;
 };
 
+/* Which events the forward sends at the same time. Without a forward, the default applies. */
+enum route_overlap { OVERLAP_NONE, OVERLAP_UNRELATED, OVERLAP_ANY };
+
 /* Releasing a zeroed struct is legal. */
 struct route {
     struct route_options options;
@@ -24,11 +27,14 @@ struct route {
     struct buf url;
     struct secrets key_secrets; /* borrowed */
     struct web_multi *web;
-    int64_t started;    /* the samples' time */
-    int concurrency;    /* how many forwards the dispatcher would send at once */
-    bool ordered;       /* the forward has order */
-    int64_t slowest_ms; /* of the responses so far */
-    int event, key;     /* the numbers of the current ones; a stored event is always the same */
+    int64_t started; /* the samples' time */
+    enum route_overlap overlap;
+    int concurrency;     /* how many forwards the dispatcher would send at once, at most */
+    const char *related; /* the endpoint's; borrowed; may be NULL */
+    const char *order;   /* the forward's; borrowed; may be NULL */
+    bool has_customers;  /* each sample is another customer's */
+    int64_t slowest_ms;  /* of the responses so far */
+    int event, key;      /* the numbers of the current ones; a stored event is always the same */
 };
 
 enum route_request {
@@ -61,8 +67,13 @@ enum status route_send(struct route *route, enum route_request kind, int count,
  * Errors as for route_send. */
 enum status route_send_different(struct route *route, int count, struct reply *replies) MUST_CHECK;
 
-/* Returns the forward's concurrency, or 16 for a forward that sends one event at a time:
- * its burst shows what raising the key would do. */
+/* Finds out whether each of the next count events has a value at the places, which may be NULL, and
+ * shares none with another. That is never so for a stored event. */
+enum status route_are_distinct(const struct route *route, const char *places, int count,
+                               bool *are_distinct) MUST_CHECK;
+
+/* Returns the forward's limit, or 16 for a forward that sends one event at a time: its burst shows
+ * what a higher limit would do. */
 int route_burst_size(const struct route *route) MUST_CHECK;
 
 /* Sends route_burst_size further events at once, each with its own key and a forced rollback.

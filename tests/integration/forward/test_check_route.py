@@ -1,7 +1,10 @@
 """hookonce check-route: a correct route passes, and each check has routes that fail it.
 tests/integration/sdk runs the command against the real libraries."""
+import functools
+import itertools
 import json
 import os
+import pathlib
 import re
 import threading
 
@@ -11,7 +14,7 @@ from forward_case import Forward, event
 from marking_route import Route
 from receiver import KEY
 
-CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair", "two events", "burst"]
+CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair", "two events", "two customers", "burst"]
 SAMPLE = "stripe", "checkout.session.completed"
 
 
@@ -44,7 +47,7 @@ class CheckRoute(Forward):
 class Basics(CheckRoute):
     def test_a_correct_route(self):
         self.assertEqual((self.check(Route), self.proven), ({}, True))
-        self.assertEqual(len(set(self.route.effects.read_text().split())), 4)
+        self.assertEqual(len(set(self.route.effects.read_text().split())), 6)
 
     def test_without_a_count_nothing_is_proven(self):
         self.assertEqual((self.check(Route, count=False), self.proven), ({}, False))
@@ -262,12 +265,14 @@ class Amounts(CheckRoute):
         self.assertRegex(self.balance("print 500 * NR", FailsSecondEvent).stdout, r"FAILED +concurrent pair +the route failed \(HTTP 500")
 
     def test_set(self):
-        self.assertEqual(self.check(Route, *SAMPLE, "--set", "data.object.customer=cus_mine"), {})
+        (name, line), = self.check(Route, *SAMPLE, "--set", "data.object.customer=cus_mine").items()
+        self.assertRegex(name + " " + line, "^two customers skipped .*a second --set")
         self.assertEqual({json.loads(request.body)["data"]["object"]["customer"] for request in self.app.requests}, {"cus_mine"})
 
 
 class Overlapping(Route):
     """The transactions of the two events are both open before either commits."""
+    events = "n2", "n3"
 
     def __init__(self, effects):
         super().__init__(effects)
@@ -275,7 +280,7 @@ class Overlapping(Route):
 
     def __call__(self, request):
         event_id = json.loads(request.body)["id"]
-        if not event_id.endswith(("n2", "n3")) or event_id in self.overlapped:
+        if not event_id.endswith(self.events) or event_id in self.overlapped:
             return super().__call__(request)
         self.overlapped.add(event_id)
         return self.second(request) if self.both.wait() else super().__call__(request)
@@ -296,7 +301,7 @@ class TwoEvents(CheckRoute):
 
     def test_an_effect_is_lost(self):
         self.forward("concurrency = 16")
-        self.assertFailsOnly(self.StaleTotal, "two events", r"\+1 instead of \+2.*set the forward's order")
+        self.assertFailsOnly(self.StaleTotal, "two events", r"\+1 instead of \+2.*delete the forward's concurrency, because the default")
 
     def test_the_remedy_ends_the_failure(self):
         self.forward("concurrency = 16", "order = body:data.object.customer")
@@ -305,16 +310,22 @@ class TwoEvents(CheckRoute):
         self.assertRegex(line, r"^warning .*\+1 instead of \+2.*check that the forward's order")
 
     def test_what_the_result_means_for_concurrency(self):
-        self.forward("concurrency = 16")
-        self.assertFailsOnly(self.StaleTotal, "two events", "must have concurrency = 1")
-        self.forward()
-        (name, line), = self.check(self.StaleTotal).items()
-        self.assertEqual((name, self.proven), ("two events", False))
-        self.assertRegex(line, r"^warning .*\+1 instead of \+2.*concurrency = 1 prevents: before you raise it")
-        self.assertIn("only the forward's concurrency = 1 keeps the count right", self.printed)
-        self.assertNotIn("both counted", self.printed)
-        self.assertEqual(self.check(Overlapping), {})
-        self.assertIn("both counted. Raise concurrency above 1 only if their order does not matter", self.printed)
+        for key, endpoint, said in (("", "", "warning .*never sends these events together, unless you give it a concurrency above 1"),
+                                    ("concurrency = 1", "", "warning .*concurrency = 1 prevents that, and so does the default"),
+                                    ("", "related = off", "warning .*set the endpoint's related"),
+                                    ("concurrency = 2", "related = off", "FAILED .*delete the forward's concurrency, and set the endpoint's related"),
+                                    ("concurrency = 2\norder = body:data.object.id", "", "FAILED .*delete the forward's concurrency"),
+                                    ("", "related = body:data.object.id", "FAILED .*set concurrency = 1")):
+            self.forward(key, endpoint=endpoint)
+            self.assertRegex(self.check(self.StaleTotal)["two events"], said)
+            self.assertFalse(self.proven or "simultaneous events both counted. To" in self.printed, self.printed)
+
+    def test_a_correct_route_is_told_how_to_get_more_events(self):
+        for key, endpoint, last in (("", "", "exactly once"), ("concurrency = 1", "", "you can delete the forward's concurrency = 1"),
+                                    ("", "related = off", "set the endpoint's related")):
+            self.forward(key, endpoint=endpoint)
+            self.check(Overlapping)
+            self.assertIn(last, self.printed.splitlines()[-1])
 
     def test_a_failed_event_is_retried_with_its_key(self):
         class Deadlock(Overlapping):
@@ -326,7 +337,7 @@ class TwoEvents(CheckRoute):
             def transaction(self, request, key):
                 return 500 if json.loads(request.body)["id"].endswith("n3") else super().transaction(request, key)
         self.assertEqual((self.check(Deadlock), self.proven), ({}, True))
-        self.assertEqual(len(self.route.effects.read_text().split()), 4)
+        self.assertEqual(len(self.route.effects.read_text().split()), 6)
         self.assertIn(self.route.failed.headers["Hookonce-Key"], self.route.marks)
         self.assertFailsOnly(Broken, "two events", "the route failed.*500")
 
@@ -336,18 +347,102 @@ class TwoEvents(CheckRoute):
                 if not self.effects.read_text():
                     super().work(request)
         problems = self.check(Idempotent, "stripe", "customer.created")
-        self.assertEqual({name: line.split()[0] for name, line in problems.items()}, {"concurrent pair": "warning", "two events": "skipped"})
+        self.assertEqual({name: line.split()[0] for name, line in problems.items()}, {"concurrent pair": "warning", "two events": "skipped", "two customers": "skipped"})
+
+
+def customer_of(request):
+    return json.loads(request.body)["data"]["object"]["customer"]
+
+
+@hook.slow
+class TwoCustomers(CheckRoute):
+    class SharedTotal(TwoEvents.StaleTotal):
+        events = "n4", "n5"
+
+    def test_a_lost_effect_fails_under_the_default(self):
+        for what in SAMPLE, (*SAMPLE, "--secret", hook.SECRET):
+            self.assertFailsOnly(self.SharedTotal, "two customers", r"\+1 instead of \+2.*set concurrency = 1", *what)
+
+    def test_the_remedy_ends_the_failure(self):
+        for key, said in ("concurrency = 1", "keep the forward's concurrency = 1"), ("order = all", "the forward's order"):
+            self.forward(key)
+            (name, line), = self.check(self.SharedTotal).items()
+            self.assertRegex(name + " " + line, "^two customers warning .*" + said)
+            self.assertFalse(self.proven or "you can delete" in self.printed, self.printed)
+
+    def test_a_route_that_does_not_recover(self):
+        class Wedged(Overlapping):
+            events = "n4", "n5"
+
+            def transaction(self, request, key):
+                return 500 if self.overlapped else super().transaction(request, key)
+        self.assertFailsOnly(Wedged, "two customers", "fails every event since.*concurrency = 1")
+
+    def test_a_route_that_knows_only_some_customers(self):
+        class Ignores(Route):
+            def work(self, request):
+                if customer_of(request) in ("cus_sample", "cus_1", "cus_2"):
+                    super().work(request)
+
+        class Rejects(Route):
+            def transaction(self, request, key):
+                return super().transaction(request, key) if customer_of(request) in ("cus_sample", "cus_1", "cus_2") else 404
+        for route in Ignores, Rejects:
+            (name, line), = self.check(route).items()
+            self.assertRegex(name + " " + line, "^two customers skipped .*--set twice")
+        self.app.requests.clear()
+        self.assertEqual(self.check(Rejects, *SAMPLE, "--set", "data.object.customer=cus_1", "--set", "body:data.object.customer=cus_2"), {})
+        self.assertEqual({customer_of(request) for request in self.app.requests[-18:-16]}, {"cus_1", "cus_2"})
+
+    def test_a_new_customer_may_have_a_larger_effect(self):
+        class Welcomes(Route):
+            def work(self, request):
+                for _ in range(1 if customer_of(request) == "cus_sample" else 3):
+                    super().work(request)
+        self.assertEqual((self.check(Welcomes), self.proven), ({}, True))
+
+    def test_the_samples_of_every_preset_with_related(self):
+        """The last 16 requests are the burst. Each value keeps the type that it has in the usual sample."""
+        class AnyProvider(Route):
+            provider_signed = staticmethod(lambda request: True)
+
+            def accepts_key(self, request):
+                return True
+
+        def values(request, paths):
+            found = (functools.reduce(step, path.split("."), json.loads(request.body)) for path in paths)
+            return [value for value in found if value not in (None, "")]
+
+        def step(value, name):
+            return value.get(name) if isinstance(value, dict) else value[int(name)] if value and name.isdigit() else None
+        tested = []
+        for preset in sorted(pathlib.Path(hook.ROOT, "src/conf/presets").glob("*.conf")):
+            paths = re.findall(r"body:(\S+)", " ".join(re.findall(r"(?m)^related = .*(?:\n +.*)*", preset.read_text())))
+            if not paths or preset.stem == "paypal":  # Only PayPal can sign its events.
+                continue
+            types = re.findall(r"(?m)^types = ([^|*\n]+)(?:\||$)", pathlib.Path(hook.ROOT, "src/command/send/samples", preset.stem + ".txt").read_text())
+            self.app.answer = AnyProvider(self.effects)
+            self.app.requests.clear()
+            run = self.command(preset.stem, types[0], "--secret", "whsec_" + KEY, "--url", self.app.url, "--yes")
+            self.assertRegex(run.stdout, "ok +two customers", (preset.stem, run))
+            usual, burst = values(self.app.requests[1], paths), [values(request, paths) for request in self.app.requests[-16:]]
+            self.assertEqual({tuple(map(type, own)) for own in burst}, {tuple(map(type, usual))}, preset.stem)
+            for one, other in itertools.combinations(burst, 2):
+                self.assertEqual(set(map(str, one)) & set(map(str, other)), set(), preset.stem)
+            tested.append(preset.stem)
+        self.assertIn("stripe", tested)
 
 
 @hook.slow
 class Bursts(CheckRoute):
     def crowded(self, size, outcome):
         """A route that holds each trial after the pair until size of them have arrived, and then responds with outcome(request)."""
-        together = threading.Barrier(size, timeout=hook.PATIENCE)
+        over = threading.Event()
+        together = threading.Barrier(size, over.set, timeout=hook.PATIENCE)
 
         class Crowded(Route):
             def __call__(self, request):
-                if len(self.marks) < 2 or "Hookonce-Trial" not in request.headers:
+                if over.is_set() or len(self.marks) < 2 or "Hookonce-Trial" not in request.headers:
                     return super().__call__(request)
                 return (together.wait() == 0 and outcome(request)) or super().__call__(request)
         return Crowded
@@ -366,6 +461,22 @@ class Bursts(CheckRoute):
         self.addCleanup(ended.set)
         self.assertFailsOnly(self.crowded(16, lambda request: ended.wait() and 500), "burst", r"1 of 16 .*no response.*deadlock")
         self.assertFailsOnly(self.crowded(16, lambda request: (500, {}, b"pool timeout")), "burst", r"1 of 16 .*pool timeout")
+
+    def test_the_default_limit_adapts_unless_the_failure_lasts(self):
+        ended = threading.Event()
+        self.addCleanup(ended.set)
+
+        class Wedged(Route):
+            def trial(self, request, key):
+                return 500 if len(self.marks) == 6 else super().trial(request, key)
+        for status in 500, 503:
+            self.assertRegex(self.check(self.crowded(16, lambda request: status))["burst"], "^warning .*1 of 16 .*send fewer at once")
+        self.assertFailsOnly(Wedged, "burst", "16 of 16 .*not recovered.*concurrency = 1")
+        self.assertFailsOnly(self.crowded(16, lambda request: ended.wait() and 500), "burst", "no response.*concurrency = 1")
+
+    def test_the_default_sends_no_burst_of_one_customer(self):
+        problems = self.check(self.crowded(16, lambda request: 500), *SAMPLE, "--set", "data.object.customer=cus_1")
+        self.assertRegex(problems["burst"], "^warning .*only unrelated events together")
 
     def test_a_forward_that_causes_no_burst(self):
         self.forward("concurrency = 1")
@@ -401,7 +512,8 @@ class Warnings(CheckRoute):
 class StoredEvents(CheckRoute):
     def check(self, *args):
         problems = super().check(*args)
-        self.assertRegex(problems.pop("two events"), "^skipped")
+        for name in "two events", "two customers":
+            self.assertRegex(problems.pop(name), "^skipped")
         return problems
 
     def test_a_route_with_a_business_key(self):
