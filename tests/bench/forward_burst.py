@@ -178,7 +178,7 @@ class Site:
 
     def __init__(self, stack: contextlib.ExitStack, server: deployment.Server, build: str, keys: str) -> None:
         self.stack, self.server, self.build, self.keys = stack, server, build, keys
-        self.db = stack.enter_context(contextlib.closing(server.database(build)))
+        self.db = server.database(build)
         self.home = stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
         self.env = hook.environment(HOME=self.home, TMPDIR=self.home, HOOKONCE_CONF=self.home + "/conf")
         self.sent: dict[str, tuple[Event, float]] = {}
@@ -356,7 +356,7 @@ def main() -> None:
     with deployment.cleanup_stack() as stack:
         server, runs = deployment.Server(stack, "max_connections = 200"), {}
         for name, (build_name, build) in itertools.product(args.only, deployment.builds(args).items()):
-            site = Site(stack.enter_context(contextlib.ExitStack()), server, build, keys)
+            site = Site(stack, server, build, keys)
             runs[name + ", baseline" * (build_name == "baseline")] = SCENARIOS[name], site
         print("scenario                 events  seconds   direct  ratio  at once  missing  repeated  overlapped  reordered", flush=True)
         results = run_all(runs, args.events, args.together)
