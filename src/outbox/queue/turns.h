@@ -7,7 +7,7 @@
  * hookonce. The rules 1 to 4 hold within each tenant, and related.sql applies them.
  * 1. Two deliveries are related if they share a key, or if one has none (hookonce_queue.related).
  * 2. The line is the first TURNS_WINDOW due deliveries. One of them waits while a related one is
- *    running, or stands before it.
+ *    running, or precedes it.
  * 3. For five seconds from its first attempt, a failed delivery holds back the untried ones with
  *    which it shares a key. So a brief failure changes no order.
  * 4. A backlog keeps its spacing. If an attempt has run for n seconds, an event that arrived after

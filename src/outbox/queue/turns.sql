@@ -140,7 +140,7 @@ WITH sinks AS (
     FROM decided
 
 -- 8. In which order does the claim read the tiers? An interrupted delivery has not failed, so it is still at the front.
---    One that has just failed must not stand behind the untried deliveries that it holds back.
+--    One that has just failed must not follow the untried deliveries that it holds back.
 ), ordered AS (
   SELECT *, CASE WHEN interrupted THEN jsonb_build_array(retries || '{"states": ["sending"]}') ELSE '[]' END
          || CASE WHEN retries_yield AND options ? 'spaced' THEN jsonb_build_array(untried)
