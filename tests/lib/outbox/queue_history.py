@@ -83,9 +83,11 @@ class History(CheckedSite):
         return [event for event in self.events.values() if event not in self.stored]
 
     def arrive(self, *events):
+        """Some events are queued under another order than the dispatchers have, as before an edit. That must make no difference."""
         for event in events:
+            is_outdated = random.Random("%d %r" % (self.seed, event)).random() < 0.25
             self.store(event, self.clock.now())
-            self.deliver(event, NEW)
+            self.deliver(event, NEW, "outdated" if is_outdated else "responder")
 
     def live_events(self):
         self.arrive(*self.create_events(self.random.randint(1, 4)))

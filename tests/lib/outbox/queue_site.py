@@ -14,6 +14,7 @@ import time
 import hook
 
 FORWARDS = {"unordered": "", "order": "order = body:data.object.id", "latest": "order = body:data.object.id\nlatest = on"}  # by the sink's name
+OUTDATED_FORWARDS = {**FORWARDS, "unordered": "order = body:data.object.customer", "order": "order = body:data.object.customer"}
 MESSAGE_SINKS = ("crm", "audit")
 MESSAGE_TYPES = ("Even", "Odd")  # by the event's number
 EVENT_TYPE = "customer.subscription.updated"
@@ -95,7 +96,7 @@ class Site:
     serve_probe(destination, headers), which returns a status. They are called only while the test waits for a program.
 
     Commands and dispatchers read the configuration "conf", which the operator edits. "responder" is the same without edits,
-    "spooling" has a spool and no database, "spool" has both, and "unrouted" lacks one forward."""
+    "spooling" has a spool and no database, "spool" has both, "unrouted" lacks one forward, and "outdated" has other orders."""
 
     def __init__(self, clock, tenants, forwards, unrouted, has_handler, takes_turns, shares_turns, max_attempts):
         """tenants: their names, or only "". forwards: further keys for each of FORWARDS. takes_turns: every sink has concurrency = 1.
@@ -117,6 +118,7 @@ class Site:
         self.configure("responder", self.db.url)
         self.configure("spooling", "host=%s dbname=none" % hook.NOWHERE, spools=True)
         self.configure("unrouted", self.db.url, without=unrouted)
+        self.configure("outdated", self.db.url, orders=OUTDATED_FORWARDS)
         self.save_configuration()
 
     def close(self):
@@ -135,7 +137,7 @@ class Site:
         (self.dir / "new").write_text(text)
         (self.dir / "new").rename(self.dir / name)
 
-    def configure(self, name, database, spools=False, without=None):
+    def configure(self, name, database, spools=False, without=None, orders=FORWARDS):
         tenant = "{tenant}" if any(self.tenants) else ""
         files = "file:%s/%s" % (self.dir, tenant or "billing")
         forwards = [sink for sink in FORWARDS if sink != without]
@@ -145,7 +147,7 @@ class Site:
                  "api = " + self.api.url, "api_key = %s.key" % files, *("forward = " + sink for sink in forwards)]
         for sink in forwards:
             lines += ["[sink %s]" % sink, "url = %s/%s%s/events" % (self.servers[sink].url, sink, tenant and "/" + tenant), "timeout = 3m",
-                      limit.removeprefix("concurrency = 1\n" * self.shares_turns) or "concurrency = 16", FORWARDS[sink], *self.forward_keys[sink]]
+                      limit.removeprefix("concurrency = 1\n" * self.shares_turns) or "concurrency = 16", orders[sink], *self.forward_keys[sink]]
         for sink, types in self.filters.items():
             if types:
                 lines += ["[sink %s]" % sink, "type = http", "url = %s/%s/events" % (self.servers[sink].url, sink), "timeout = 3m",
