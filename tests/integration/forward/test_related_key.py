@@ -1,4 +1,4 @@
-"""The endpoint key related: its syntax, its default, and what an error in it stops."""
+"""The endpoint key related: its syntax, its default, the values that count, and what an error in it stops."""
 import re
 
 from forward_case import STRIPE, Forward, event
@@ -41,10 +41,23 @@ class Key(Forward):
             self.effective(value)
             self.assertIn("related " + warning, self.cli("config"))
 
+    def keys(self):
+        """The hashes that are stored with each queued forward."""
+        return [row[0] for row in self.db.sql("SELECT coalesce(related::text, 'none') FROM hookonce_queue ORDER BY message_id")]
+
+    def test_only_a_scalar_that_is_not_empty_is_an_id(self):
+        self.forward(endpoint="related = body:a body:list.-1 body:list.id\n")
+        same = {"a": "7"}, {"a": 7}, {"list": [1, 7]}
+        none = {}, {"a": None}, {"a": ""}, {"a": {"id": 7}}, {"a": [7]}, {"list": [{"id": 7}]}
+        for number, members in enumerate(same + none):
+            self.deliver(event("evt_%d" % number, **members))
+        seven = "{%s}" % self.db.one("SELECT hashtextextended('7', 0)")
+        self.assertEqual(self.keys(), [seven] * len(same) + ["none"] * len(none))
+
     def test_an_error_stops_only_sending(self):
-        self.forward(endpoint="related = customer\n")
-        self.deliver(event("evt_1"))
+        self.forward(endpoint="related = body:order\nrelated = customer\n")
+        self.deliver(event("evt_1", order="o", customer="c"))
         self.drain_queue(code=None)
-        self.assertEqual(self.app.requests, [])
+        self.assertEqual((self.app.requests, self.keys()), ([], ["none"]))
         self.forward()
         self.assertEqual(self.sent(), ["evt_1"])
