@@ -536,6 +536,8 @@ int conf_record_ms(const struct conf_endpoint *e) MUST_CHECK;
 
 /* Returns whether there is a spool, and an endpoint that uses it. */
 bool conf_spools(const struct conf *conf) MUST_CHECK;
+/* Returns whether an endpoint spools in a file that has no key spool above its sections. */
+bool conf_uses_default_spool(const struct conf_endpoint *e) MUST_CHECK;
 /* The same, but a spool that the file names counts in any case. */
 bool conf_has_spool(const struct conf *conf) MUST_CHECK;
 /* Returns whether an endpoint may use the spool if a retry cannot help, although it may ordinarily

@@ -67,6 +67,9 @@ struct preset {
      * while one fails; else NULL. It names one object, because a dead letter blocks all events with
      * the same value. With "each", the path starts at an element of the list. */
     const char *order;
+    /* What the paths of the key "related" identify, to follow the words "Events about", and then
+     * any exceptions; without a final full stop. NULL without that key. */
+    const char *related_by;
     /* A response with this status acknowledges only the events whose ids its body lists, one on
      * each line. listed_ids locates these ids in the request, as LIST.MEMBER. Usually 0 and NULL.
      */
@@ -117,7 +120,12 @@ struct preset {
      *   recurring = a.b c.*            an id is a duplicate only within the retry window; *: all
      *   object = body:data.id          with recurring: another event about it ends the window.
      *                                  Default: order. Not for notifications of money
-     *   previous_id = PLACES           after changing id: each id line of the last release */
+     *   previous_id = PLACES           after changing id: each id line of the last release
+     *
+     * Give "related" only to a provider that sends several requests at once, each with one event.
+     * An event without any of the paths is sent alone, which is safe. So a path for an event's own
+     * id does harm unless other paths also find the objects that the event belongs to. Say in a
+     * comment where the paths were checked. */
     const char *keys;
 };
 

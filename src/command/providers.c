@@ -59,7 +59,10 @@ static void describe_defaults(const struct conf_endpoint *e, struct buf *out)
     conf_time_text(e->policy.tolerance, out);
     buf_text(out, e->duplicate_window > 0 ? ", duplicate_window = " : "");
     conf_time_text(e->duplicate_window, out);
-    buf_format(out, "; %d during a database outage without a spool", conf_failure_code(e, 503));
+    if (conf_uses_default_spool(e))
+        buf_text(out, "; events are spooled during a database outage");
+    else
+        buf_format(out, "; %d during a database outage without a spool", conf_failure_code(e, 503));
 }
 
 /* Calls add for each part of a request that the signature does not cover. Anyone who captures a
@@ -217,6 +220,22 @@ static void print_event_time(const struct provider *p)
     print_text("", text);
 }
 
+static void print_related(const struct provider *p)
+{
+    char text[TEXT_MAX];
+
+    if (endpoint(p)->related == NULL) {
+        print_text("Related:", "All events, so by default a forward sends one at a time");
+        return;
+    }
+    snprintf(text, sizeof(text), "Events about %s.", p->preset->related_by);
+    print_text("Related:", text);
+    print_text("", "By default, a forward sends related events one at a time, and may send others "
+                   "together. Events are related if they share a value at any of these paths, and "
+                   "an event without any is sent alone:");
+    print_text("", endpoint(p)->related);
+}
+
 static void print_one(const struct provider *p)
 {
     SCOPED(buf) section = BUF(TEXT_MAX), defaults = BUF(TEXT_MAX);
@@ -232,6 +251,7 @@ static void print_one(const struct provider *p)
     print_text("Recurring:", endpoint(p)->recurring);
     print_event_time(p);
     print_text("Order:", p->preset->order);
+    print_related(p);
     print_text("Note:", p->preset->note);
     print_text("Forwarding:", p->preset->forward_advice);
     print_unsigned_parts(p);
@@ -327,6 +347,7 @@ static void add_provider(struct jsonbuild all, const struct provider *p)
     jsonbuild_text(to, "setup", p->preset->setup);
     jsonbuild_text(to, "note", p->preset->note);
     jsonbuild_text(to, "order", p->preset->order);
+    jsonbuild_text(to, "related", endpoint(p)->related);
     jsonbuild_text(to, "forward_advice", p->preset->forward_advice);
     buf_init(&section, TEXT_MAX);
     preset_section(p->preset, &section);
@@ -467,9 +488,10 @@ const struct cmd cmd_providers = {
     .args = "[NAME]",
     .summary = "list supported providers, or show how to set one up",
     .text = "With NAME, prints a configuration section, the setup steps at the provider, the\n"
-            "response it expects, its retries, the defaults that follow from them, what its\n"
-            "signature does not cover, and what the signature was checked against. The\n"
-            "name hmac prints a commented template for any other provider.",
+            "response it expects, its retries, the defaults that follow from them, which\n"
+            "events are related, what its signature does not cover, and what the signature\n"
+            "was checked against. The name hmac prints a commented template for any other\n"
+            "provider.",
     .needs = CMD_JSON,
     .check = providers_check,
     .run = providers_list,

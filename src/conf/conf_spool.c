@@ -43,12 +43,15 @@ void conf_default_spool(struct conf *conf)
         return;
     conf->spool.is_default = true;
     conf->spool.path = conf_default_directory(conf, "spool");
-    for (struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
-        if (!conf_given(e, "spool") && !e->sends_once)
-            e->spools = false;
-    }
+    for (struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++)
+        e->spools = conf_uses_default_spool(e);
     if (conf_spools(conf))
         conf->spool.written = conf->spool.path;
+}
+
+bool conf_uses_default_spool(const struct conf_endpoint *e)
+{
+    return e->spools && (conf_given(e, "spool") || e->sends_once);
 }
 
 bool conf_spools(const struct conf *conf)

@@ -55,6 +55,10 @@ MUTANTS = {
          ["conf/dropped_text"]),
     ),
     11: (
+        ("related: a part of the paths counts after an error", [("src/conf/conf_check.c", "e->related = NULL;", "(void)e;")],
+         ["forward/test_related_key.py::Key::test_an_error_stops_only_sending"]),
+        ("related: a detached payment method loses its customer", [("src/conf/presets/stripe.conf", "related = body:data.previous_attributes.customer", "")],
+         ["providers/test_related_presets.py::Paths::test_one_customers_events_share_an_id"]),
         ("a forward breaks its provider's order", [("src/conf/conf_check_sink.c", "CONF_ORDER_ALL : inherited;", "CONF_ORDER_ALL : NULL;")],
          ["forward/test_preset_order.py::PresetOrder::test_a_resolved_alert_stays_resolved"]),
         ("front: events wait in the spool", [("src/conf/conf_rule.c", "e->spools = false;", "")],

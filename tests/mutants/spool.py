@@ -6,7 +6,7 @@ MUTANTS = {
          ["sites/test_pool.py::Directory::test_sites_with_the_same_spool_replay_only_their_own"]),
         ("sites that share a file replay each other's default spool", [("src/spool/spool_site.c", "return !conf_spool_may_be_shared(conf) ||", "return true ||")],
          ["receive/test_spool_defaults.py::DefaultSpool::test_sites_that_share_a_file_get_only_their_own_events"]),
-        ("no default spool for a provider that never retries", [("src/conf/conf_spool.c", " && !e->sends_once)", ")")],
+        ("no default spool for a provider that never retries", [("src/conf/conf_spool.c", " || e->sends_once)", ")")],
          ["receive/test_spool_defaults.py::DefaultSpool::test_only_an_event_that_would_be_lost_is_spooled"]),
         ("nothing is spooled while the database cannot be verified", [("src/responder/store_or_spool.c", "db_unverified(site->db)", "false")],
          ["database/test_public_address.py::PublicAddress::test_events_wait_in_order_until_the_server_is_verified"]),

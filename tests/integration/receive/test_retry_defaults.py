@@ -39,6 +39,10 @@ class Defaults(retry_case.Case):
         self.assertIn("sends_once = on", self.hookonce("config").stdout)
         self.assertIn("503 during", presets.run("providers", "revolut")[1])
 
+    def test_providers_says_who_gets_the_default_spool(self):
+        for name, spools in ("github", True), ("slack", True), ("polar", False), ("stripe", False):
+            self.assertEqual("events are spooled during a database outage" in presets.run("providers", name)[1], spools, name)
+
     def test_invalid_values(self):
         for line in ("retry_window = 3", "retry_window = 91d", "retry_schedule = 5m,", "retry_schedule = 0 x 5m", "retry_on = 200",
                      "retry_schedule = 10000 x 1000d", "retry_on = 429,503", "retry_signature = new", "recurring = a*b",
