@@ -1,6 +1,6 @@
 -- Moves untried forwards to the front of their destination's queue, for an operator. Claims go by (available_at, message_id), so
 -- the forwards become due just before the one that is first now. moved_to keeps that place while a forward is blocked, and when
--- an attempt gives it back. waiting_since does not change.
+-- an attempt is released unstarted. waiting_since does not change.
 -- import: postgres/locks.sql
 
 -- name: move_plan
