@@ -13,7 +13,9 @@
  * 4. A backlog keeps its spacing. If an attempt has run for n seconds, an event that arrived after
  *    its event may join it only if it arrived within n + 1 seconds. After five seconds, the attempt
  *    holds up only related events.
- * 5. The limit on attempts adapts, from 2 to 16. See adapt_limit in sink/scheduler.c.
+ * 5. The limit on attempts adapts, from 2 to 16. See adapt_limit in sink/scheduler.c. It is 1 once
+ *    the route has confirmed a forward. The transaction of once() hides writes and keeps locks, so
+ *    unrelated events can miss each other's rows, or deadlock, where they otherwise would not.
  *
  * The other rules concern failures at any sink that takes turns, and turns.sql applies them.
  * 6. A failed delivery steps out of the line until its retry is due. A sign of recovery

@@ -56,11 +56,12 @@ SELECT pg_advisory_xact_lock(
 -- Each step adds its result to the sink's row. PostgreSQL merges the steps, and runs a subquery in a select list only when a
 -- CASE needs its result. So a healthy sink does not pay for step 3.
 
--- 1. Which sinks take turns, and what have the processes stored about their probes and retries?
+-- 1. Which sinks take turns, and what have the processes stored about their probes and retries? A route that confirms its
+--    forwards has a limit of one, by rule 5.
 WITH sinks AS (
-  SELECT name, options, stored.*
+  SELECT name, options, stored.*, CASE WHEN confirmed THEN 1 ELSE (options ->> 'limit')::integer END AS attempts_limit
     FROM jsonb_each($sinks) AS given (name, options)
-         LEFT JOIN LATERAL (SELECT probed_at, probe_status, probe_awaited_until, retries_yield_until FROM hookonce_sinks
+         LEFT JOIN LATERAL (SELECT probed_at, probe_status, probe_awaited_until, retries_yield_until, confirmed FROM hookonce_sinks
                              WHERE name = given.name OFFSET 0) AS stored ON true
    WHERE NOT options ? 'tiers'
 
@@ -121,7 +122,7 @@ WITH sinks AS (
              -- include: turns_may_probe
              THEN 'needs_probe'
            ELSE 'probing' END AS decision
-    FROM cursor_checked AS s, LATERAL (SELECT (options ->> 'limit')::integer - running) AS spare (room) OFFSET 0
+    FROM cursor_checked AS s, LATERAL (SELECT attempts_limit - running) AS spare (room) OFFSET 0
 
 -- 7. Does the first retry deserve to go before the untried deliveries? One that is not in its old place will probably fail if
 --    it has spent its places, or if another has just failed. It then goes first only in a backlog, where it would starve.

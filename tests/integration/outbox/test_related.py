@@ -83,6 +83,15 @@ class Related(Dispatch):
         self.finish(self.start("--drain"), self.start("--drain"))
         self.assertEqual((self.sent(), self.most_at_once()), (["a1", "x1", "b1", "x2", "x3", "c1"], 1))
 
+    def test_route_that_confirms_gets_one_event_at_a_time(self):
+        self.route.answer = lambda request: (200, {"Hookonce-Applied": request.headers["Hookonce-Key"]}, b"")
+        self.receive("a1")
+        self.drain()
+        self.receive("b1", "c1", "d1", "e1")
+        self.at_each_claim()
+        self.finish(self.start("--drain"), self.start("--drain"))
+        self.assertEqual((self.sent(), self.most_at_once()), (["a1", "b1", "c1", "d1", "e1"], 1))
+
     def test_resent_events_go_alone(self):
         self.receive("a1", "b1", "c1")
         self.drain()
