@@ -3,9 +3,10 @@
 -- By hand: psql -1 -v ON_ERROR_STOP=1 -f 053_related.sql -f 999_code.sql
 
 -- A site that has gone back to version 50 still has these objects.
-ALTER TABLE hookonce_queue ADD IF NOT EXISTS related bigint[], ADD IF NOT EXISTS shared_since timestamptz;
+ALTER TABLE hookonce_queue ADD IF NOT EXISTS related bigint[], ADD IF NOT EXISTS shared_since timestamptz,
+    ADD IF NOT EXISTS holds_until timestamptz;
 
-CREATE INDEX IF NOT EXISTS hookonce_queue_failed ON hookonce_queue (sink, first_sent_at) WHERE state = 'retrying' AND related IS NOT NULL;
+CREATE INDEX IF NOT EXISTS hookonce_queue_failed ON hookonce_queue (sink, holds_until) WHERE state = 'retrying' AND related IS NOT NULL;
 
 -- The order under which a queued delivery got its key is not known, so a dispatcher examines each one once.
 ALTER TABLE hookonce_queue ADD IF NOT EXISTS keyed_by text DEFAULT 'unknown', ADD IF NOT EXISTS moved_to timestamptz;

@@ -34,6 +34,10 @@ SELECT ctid AS row_version, available_at AS due_at, lease_token AS lost_token, m
   -- include: claim_due
   AND (available_at, message_id) > (after_at, start.after_id) AND attempts < (wanted.options ->> 'max_attempts')::integer
 
+-- part: claim_tenant_limit
+-- How many deliveries of one tenant are read. At a shared turn they may all have to wait, and so must not fill the window.
+LIMIT least(tier.most, CASE WHEN open.tenant <> '' THEN (wanted.options ->> 'tenant_window')::integer END)
+
 -- part: claim_tier
 -- Locks the first due deliveries in a tier of a sink, tenant by tenant. The tier's cursor has a time only for the empty
 -- tenant, and counts only while no forward that an operator has moved to the front may be behind it.
@@ -61,14 +65,18 @@ SELECT of_tenant.*
              THEN false
              -- FOR UPDATE skips the message while an application's transaction that called hookonce_once is open.
              ELSE (SELECT true FROM outbox WHERE id = q.message_id FOR UPDATE SKIP LOCKED) END
-         ORDER BY available_at, message_id LIMIT tier.most FOR NO KEY UPDATE OF q SKIP LOCKED) AS locked
+         ORDER BY available_at, message_id
+         -- include: claim_tenant_limit
+         FOR NO KEY UPDATE OF q SKIP LOCKED) AS locked
        UNION ALL (
          -- include: claim_candidates
          AND wanted.shares AND of_state = 'pending'
          AND (order_key IS NOT NULL AND
               -- include: sink_queue_overtaken
              ) IS NOT TRUE
-         ORDER BY available_at, message_id LIMIT tier.most)) AS of_tenant
+         ORDER BY available_at, message_id
+         -- include: claim_tenant_limit
+       )) AS of_tenant
  LIMIT tier.most
 
 -- name: sink_queue_claim

@@ -68,7 +68,7 @@ SELECT
 ), kept AS (
   UPDATE hookonce_queue
      SET (state, lease_token, attempts, available_at, first_sent_at, last_error, last_status, failed_attempt, unconfirmed_at,
-          outage) = (
+          outage, holds_until) = (
          SELECT CASE WHEN outcome = 'running' THEN 'sending' WHEN outcome = 'dead' THEN 'dead'
                      WHEN outcome = 'returned' AND attempts = 1 THEN 'pending' ELSE 'retrying' END,
                 CASE WHEN outcome = 'running' THEN token END, attempts - (outcome = 'returned')::integer,
@@ -81,7 +81,8 @@ SELECT
                 CASE WHEN error IS NULL THEN failed_attempt WHEN failed_itself THEN attempts END,
                 nullif(ARRAY(SELECT at FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at
                              UNION ALL SELECT now() WHERE unconfirmed), '{}'),
-                destination
+                destination,
+                -- include: turns_hold_after_attempt
            FROM unfinished WHERE token = lease_token)
    WHERE message_id = ANY (ARRAY(SELECT id FROM unfinished)) AND lease_token = ANY (ARRAY(SELECT token FROM unfinished))
   RETURNING order_key, state

@@ -7,15 +7,14 @@
  * hookonce. The rules 1 to 4 hold within each tenant, and related.sql applies them.
  * 1. Two deliveries are related if they share a key, or if one has none (hookonce_queue.related).
  * 2. The line is the first TURNS_WINDOW due deliveries. One of them waits while a related one is
- *    running, or precedes it.
- * 3. For five seconds from its first attempt, a failed delivery holds back the untried ones with
- *    which it shares a key. So a brief failure changes no order.
- * 4. A backlog keeps its spacing. If an attempt has run for n seconds, an event that arrived after
- *    its event may join it only if it arrived within n + 1 seconds. After five seconds, the attempt
- *    holds up only related events.
- * 5. The limit on attempts adapts, from 2 to 16. See adapt_limit in sink/scheduler.c. It is 1 once
- *    the route has confirmed a forward. The transaction of once() hides writes and keeps locks, so
- *    unrelated events can miss each other's rows, or deadlock, where they otherwise would not.
+ *    running, or precedes it. Those that "order" blocks are not due, and so are not in the line.
+ * 3. A failed delivery holds back the untried ones with which it shares a key, until its first
+ *    retry. That retry goes alone, because the overlap may have caused the failure, as in a
+ *    deadlock. If it fails too, the delivery holds them back for five more seconds.
+ * 4. A backlog keeps its spacing. If the attempt for an event from 9:00:00 has run for two seconds,
+ *    later events may join it only if they arrived by 9:00:03, which allows one second of slack.
+ *    After five seconds, an attempt holds up only related events.
+ * 5. The limit on attempts adapts, from 2 to 16. See adapt_limit in sink/scheduler.c.
  *
  * The other rules concern failures at any sink that takes turns, and turns.sql applies them.
  * 6. A failed delivery steps out of the line until its retry is due. A sign of recovery
@@ -34,6 +33,7 @@
 #include "outbox/dispatch.h"
 
 #define TURNS_WINDOW        128  /* how far a claim looks for unrelated deliveries */
+#define TURNS_TENANT_WINDOW 32   /* the same among the deliveries of one tenant */
 #define TURNS_PROBE_WAIT_MS 2000 /* the longest that an attempt waits for a probe */
 
 /* What turns_decide (turns.sql) has found before a claim. */

@@ -6,14 +6,27 @@
 -- For how long a failure holds related deliveries back, and a shared attempt unrelated ones.
 interval '5 seconds'
 
+-- part: turns_hold_after_attempt
+-- The holds_until of an unfinished delivery after a result, by rule 3. The minute is a limit for a retry that gets no turn.
+CASE WHEN outcome <> 'failed' OR attempts > 2 THEN holds_until
+     WHEN make_interval(secs => wait) >
+          -- include: turns_brief
+          THEN NULL
+     WHEN attempts = 1 THEN now() + interval '1 minute'
+     ELSE now() +
+          -- include: turns_brief
+     END
+
 -- part: turns_leases
 -- The leases at the sink "name": how many are running, whether one of those has the turn, and whether one was interrupted,
 -- which means that it has ended without a result. Null stands for false. A long attempt at a shared turn no longer has it.
+-- taken_alone: the turn is that of a first retry, which nothing joins.
 -- Only leases that end after "leases_since" are read. Without tenants, the index scan starts there.
 SELECT count(*) FILTER (WHERE available_at > now()) AS running,
        bool_or(available_at > now() AND is_long IS NOT TRUE) AS taken,
+       bool_or(available_at > now() AND NOT is_long AND is_first_retry) AS taken_alone,
        bool_or(available_at <= now()) AS interrupted
-  FROM (SELECT available_at, shared_since <= now() -
+  FROM (SELECT available_at, attempts = 2 AND related IS NOT NULL AND holds_until > now() AS is_first_retry, shared_since <= now() -
                -- include: turns_brief
                AS is_long
           FROM hookonce_queue
@@ -22,12 +35,10 @@ SELECT count(*) FILTER (WHERE available_at > now()) AS running,
          ORDER BY tenant, available_at) AS leased
 
 -- part: turns_just_failed
--- The deliveries to the sink "name" that hold their related ones back, because they have failed soon after their first attempt.
-SELECT tenant, related FROM hookonce_queue
- WHERE state = 'retrying' AND related IS NOT NULL AND sink = name
-   AND first_sent_at > now() -
-       -- include: turns_brief
- ORDER BY first_sent_at
+-- The failed deliveries to the sink "name" that hold their related ones back.
+SELECT tenant, related, attempts FROM hookonce_queue
+ WHERE state = 'retrying' AND related IS NOT NULL AND sink = name AND holds_until > now()
+ ORDER BY holds_until
 
 -- part: turns_may_probe
 -- Whether the sink with the row s of hookonce_sinks may get another probe.
@@ -56,12 +67,11 @@ SELECT pg_advisory_xact_lock(
 -- Each step adds its result to the sink's row. PostgreSQL merges the steps, and runs a subquery in a select list only when a
 -- CASE needs its result. So a healthy sink does not pay for step 3.
 
--- 1. Which sinks take turns, and what have the processes stored about their probes and retries? A route that confirms its
---    forwards has a limit of one, by rule 5.
+-- 1. Which sinks take turns, and what have the processes stored about their probes and retries?
 WITH sinks AS (
-  SELECT name, options, stored.*, CASE WHEN confirmed THEN 1 ELSE (options ->> 'limit')::integer END AS attempts_limit
+  SELECT name, options, stored.*
     FROM jsonb_each($sinks) AS given (name, options)
-         LEFT JOIN LATERAL (SELECT probed_at, probe_status, probe_awaited_until, retries_yield_until, confirmed FROM hookonce_sinks
+         LEFT JOIN LATERAL (SELECT probed_at, probe_status, probe_awaited_until, retries_yield_until FROM hookonce_sinks
                              WHERE name = given.name OFFSET 0) AS stored ON true
    WHERE NOT options ? 'tiers'
 
@@ -70,10 +80,12 @@ WITH sinks AS (
 --    While the claim has a cursor, leases that ended long ago are left to the next full scan (postgres/rescan.h).
 ), obstacles AS (
   SELECT *, (SELECT true FROM hookonce_queue WHERE options ? 'probes' AND outage = name AND lease_token IS NULL LIMIT 1) AS awaits_sign,
-         (SELECT true FROM (
-            -- include: turns_just_failed
-          ) AS failed WHERE options ? 'window' LIMIT 1) AS has_just_failed
+         coalesce(taken_alone OR awaits_first_retry, false) AS retries_alone
     FROM sinks, LATERAL (
+           SELECT count(*) > 0 AS has_just_failed, bool_or(attempts = 1) AS awaits_first_retry FROM (
+             -- include: turns_just_failed
+           ) AS failed WHERE options ? 'window'
+         ) AS failures, LATERAL (
            SELECT CASE WHEN options -> 'untried' ? 'due_us' THEN now() - interval '5 seconds' ELSE '-infinity' END
          ) AS scan (leases_since), LATERAL (
            -- include: turns_leases
@@ -107,22 +119,23 @@ WITH sinks AS (
                  ELSE options -> 'untried' END AS untried
     FROM last_probe
 
--- 6. May the claim take the turn, or join it? It may after "free" and "probed". While deliveries await a sign, attempts go
---    singly. OFFSET 0 makes PostgreSQL decide this only once.
+-- 6. May the claim take the turn, or join it? It may after "free" and "probed". While deliveries await a sign or their first
+--    retry, attempts go singly. OFFSET 0 makes PostgreSQL decide this only once.
 ), decided AS (
   SELECT name, options, untried, interrupted, retries_yield_until, has_just_failed,
          options ? 'window' AND (running > 0 OR has_just_failed) AND has_due AND is_held IS NOT TRUE AS is_busy,
-         CASE WHEN awaits_sign THEN 1 ELSE least(room, (options ->> 'most')::integer) END AS most, CASE
-           WHEN room > 0 AND awaits_sign IS NOT TRUE THEN 'free'
+         CASE WHEN awaits_sign OR retries_alone THEN 1 ELSE least(room, (options ->> 'most')::integer) END AS most, CASE
+           WHEN room > 0 AND awaits_sign IS NOT TRUE AND NOT retries_alone THEN 'free'
            WHEN has_due IS NOT TRUE OR is_held THEN 'idle'
            WHEN room <= 0 OR taken THEN 'taken'
+           WHEN awaits_sign IS NULL THEN 'free'
            WHEN probe_awaited_until > now() THEN 'probing'
            WHEN options ? 'probed' OR now() - probe_awaited_until < probe_lifetime THEN 'probed'
            WHEN
              -- include: turns_may_probe
              THEN 'needs_probe'
            ELSE 'probing' END AS decision
-    FROM cursor_checked AS s, LATERAL (SELECT attempts_limit - running) AS spare (room) OFFSET 0
+    FROM cursor_checked AS s, LATERAL (SELECT (options ->> 'limit')::integer - running) AS spare (room) OFFSET 0
 
 -- 7. Does the first retry deserve to go before the untried deliveries? One that is not in its old place will probably fail if
 --    it has spent its places, or if another has just failed. It then goes first only in a backlog, where it would starve.

@@ -1,7 +1,7 @@
 """Guarantee 11 in a burst: the default forward leaves the state that direct delivery leaves.
 
-Different customers' events insert and update the same products, prices and account. In a plain forward they overlap. Under once() they
-must not: each would keep those rows locked until its commit, and the loser of a deadlock could be retried after its customer's later events."""
+Different customers' events insert and update the same products, prices and account. Under once(), each keeps those rows locked
+until its commit, so they deadlock. The loser must be retried before its customer's later events."""
 import collections
 import shutil
 import sys

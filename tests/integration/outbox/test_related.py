@@ -1,5 +1,6 @@
 """Guarantees 7 and 11: by default, two forwards overlap at a route only if they are unrelated, and could have without hookonce."""
 import json
+import os
 import tempfile
 import threading
 
@@ -13,6 +14,7 @@ def name_of(request):
 
 class Related(Dispatch):
     """An event's name is its customer's letter and a number. The route keeps the requests for the events in .held open."""
+    status = 500  # of the responses that .failures asks for
 
     def setUp(self):
         super().setUp()
@@ -29,7 +31,7 @@ class Related(Dispatch):
         if name in self.held:
             self.gate.wait(hook.PATIENCE)
         self.failures[name] = self.failures.get(name, 0) - 1
-        return 500 if self.failures[name] >= 0 else 200
+        return self.status if self.failures[name] >= 0 else 200
 
     def sent(self):
         return [name_of(request) for request in self.route.requests]
@@ -83,15 +85,6 @@ class Related(Dispatch):
         self.finish(self.start("--drain"), self.start("--drain"))
         self.assertEqual((self.sent(), self.most_at_once()), (["a1", "x1", "b1", "x2", "x3", "c1"], 1))
 
-    def test_route_that_confirms_gets_one_event_at_a_time(self):
-        self.route.answer = lambda request: (200, {"Hookonce-Applied": request.headers["Hookonce-Key"]}, b"")
-        self.receive("a1")
-        self.drain()
-        self.receive("b1", "c1", "d1", "e1")
-        self.at_each_claim()
-        self.finish(self.start("--drain"), self.start("--drain"))
-        self.assertEqual((self.sent(), self.most_at_once()), (["a1", "b1", "c1", "d1", "e1"], 1))
-
     def test_resent_events_go_alone(self):
         self.receive("a1", "b1", "c1")
         self.drain()
@@ -129,19 +122,45 @@ class Related(Dispatch):
         self.finish(drain)
 
     def test_brief_failure_keeps_the_order(self):
-        """The failure stays brief, however slow the machine is. The drain waits for the retry."""
-        self.failures = {"a1": 1}
-        self.receive("a1", "a2")
-        self.db.sql("UPDATE hookonce_queue SET first_sent_at = now() + interval '1 h' WHERE message_id = 1")
-        self.finish(self.start("--drain"))
-        self.assertEqual(self.sent(), ["a1", "a1", "a2"])
+        """The drain waits for the retry. After some statuses, hookonce knows that the route has not run."""
+        for self.status, letter in zip((500, 503, 422), "abc"):
+            self.failures = {letter + "1": 1}
+            self.receive(letter + "1", letter + "2")
+            self.finish(self.start("--drain"))
+            self.assertEqual(self.sent()[-3:], [letter + "1", letter + "1", letter + "2"], self.status)
+
+    def test_first_retry_goes_alone(self):
+        """As after a deadlock, which would recur if the retry overlapped other events again."""
+        self.failures = {"f1": 1, "j1": 1}
+        self.receive(*(letter + number for letter in "abcdefghijklmnop" for number in "12"))
+        self.db.sql("CREATE TABLE beside_retries (leased bigint); CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
+                    " INSERT INTO beside_retries SELECT count(*) FROM hookonce_queue WHERE state = 'sending' AND shared_since > now() - interval '5 s'"
+                    " HAVING max(attempts) = 2; RETURN NULL; END $$;"
+                    "CREATE TRIGGER note AFTER UPDATE ON hookonce_queue FOR EACH ROW WHEN (NEW.attempts > OLD.attempts) EXECUTE FUNCTION note()")
+        self.finish(self.start("--drain"), self.start("--drain"))
+        self.assertEqual(self.db.sql("SELECT leased FROM beside_retries"), [("1",), ("1",)])
+        self.assertEqual([name for name in self.sent() if name[0] == "f"], ["f1", "f1", "f2"])
 
     def test_lasting_failure_steps_aside(self):
         self.failures = {"a1": 100}
         self.receive("a1", "a2")
-        self.db.sql("UPDATE hookonce_queue SET first_sent_at = now() - interval '5 s' WHERE message_id = 1")
         self.drain()
-        self.assertEqual((self.sent()[:2], self.published()), (["a1", "a2"], 1))
+        self.assertEqual((self.sent()[:2], self.published()), (["a1", "a1"], 1))
+
+    def test_one_tenant_does_not_fill_the_window(self):
+        self.write_conf("[endpoint billing]", "path = %s/{tenant}" % hook.PATH, "provider = stripe", "secret = file:%s/{tenant}" % self.dir,
+                        "forward = " + self.route.url + "/hook", "timeout = 3m")
+        self.held = {"a0"}
+        responder = self.responder()
+        for tenant, names in ("acme", ["a%d" % n for n in range(600)]), ("zeta", ["b1", "b2", "b3"]):
+            with open(os.open(self.dir + "/" + tenant, os.O_WRONLY | os.O_CREAT, 0o600), "w") as secret:
+                secret.write(hook.SECRET)
+            for name in names:
+                body = hook.event("evt_" + name, "customer.updated", {"id": "cus_" + name[0]})
+                self.assertEqual(responder.request(hook.signed(body, path=hook.PATH + "/" + tenant), body).status, 200)
+        self.start()
+        hook.wait_for(lambda: self.published() == 3 and "a0" in self.sent())
+        self.assertEqual(self.leased(), ["a0"])
 
     def test_limit_counts_all_processes(self):
         names = [letter + "1" for letter in "abcdef"]

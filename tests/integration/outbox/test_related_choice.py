@@ -52,11 +52,11 @@ class Choice(hook.Case):
         options = {"most": most, "window": WINDOW, "max_attempts": 100, "lease_ms": 7200000, "tiers": tiers}
         self.db.sql("""
             DELETE FROM hookonce_queue;
-            INSERT INTO hookonce_queue (message_id, sink, state, tenant, related, waiting_since, available_at, first_sent_at, shared_since)
-            SELECT id, '%s', state, tenant, keys, now() + arrived * second, now() + due * second, began, began
+            INSERT INTO hookonce_queue (message_id, sink, state, tenant, related, waiting_since, available_at, holds_until, shared_since)
+            SELECT id, '%s', state, tenant, keys, now() + arrived * second, now() + due * second, began + %d * second, began
               FROM (VALUES %s) AS given (id, state, tenant, keys, arrived, due, since), (SELECT interval '1 s') AS unit (second),
                    LATERAL (SELECT CASE WHEN state <> 'pending' THEN now() + since * second END) AS attempt (began);
-            %s""" % (SINK, ", ".join(map(row_of, queue)), statement("sink_queue_claim", sinks={SINK: options}, forwards={})))
+            %s""" % (SINK, BRIEF, ", ".join(map(row_of, queue)), statement("sink_queue_claim", sinks={SINK: options}, forwards={})))
         return [int(id) for id, in self.db.sql("SELECT message_id FROM hookonce_queue WHERE attempts = 1 ORDER BY message_id")]
 
     def test_random_queues(self):

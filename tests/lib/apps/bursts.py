@@ -205,7 +205,6 @@ class Burst(hook.Case):
         return self.errors_of(application, "through hookonce")
 
     def errors_with_once(self, application):
-        """Such a route gets one event at a time from its first confirmation on."""
         self.send_through_hookonce(application)
         self.assertEqual(self.db.count("outbox", "confirmed_at IS NULL"), 0)
-        return self.errors_of(application, "with once()", overlaps=False)
+        return self.errors_of(application, "with once()")
