@@ -108,7 +108,7 @@ class Write(Case):
         """Supavisor admits a client, and then ends its transaction with an error that lacks the field V."""
         def refuse_statements(kind, number):
             if kind:
-                pooler.sockets[-2].sendall(proxy.error_response(S="FATAL", C="XX000", M="(ECHECKOUTRETRIES) failed to check out a connection"))
+                pooler.reply(proxy.error_response(S="FATAL", C="XX000", M="(ECHECKOUTRETRIES) failed to check out a connection"))
             return not kind
 
         pooler = proxy.Proxy(self.db.url, from_client=refuse_statements)

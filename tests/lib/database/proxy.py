@@ -28,7 +28,7 @@ class Proxy:
         self.url = re.sub(r"host=\S+", "host=" + self.dir, url)
         self.from_client = from_client or (lambda kind, n: True)
         self.from_server = from_server or (lambda kind, n: True)
-        self.sockets = []
+        self.sockets, self.pump = [], threading.local()
         self.traffic, self.lock = [0, 0], threading.Lock()
         self.listener = socket.socket(socket.AF_INET if address else socket.AF_UNIX)
         self.listener.bind(address or os.path.join(self.dir, ".s.PGSQL.5432"))
@@ -54,6 +54,7 @@ class Proxy:
 
     def _pump(self, source, sink, see, starts):
         data, number, direction = b"", 0, 0 if starts else 1
+        self.pump.source = source
         try:
             while True:
                 head = 4 if starts else 5
@@ -75,6 +76,10 @@ class Proxy:
                 data, number, starts = data[size:], number + 1, False
         except OSError:
             pass
+
+    def reply(self, message):
+        """For a callback: writes to the connection whose message it is looking at."""
+        self.pump.source.sendall(message)
 
     def take_traffic(self):
         """The bytes from clients and from the server since the last call."""
