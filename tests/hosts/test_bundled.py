@@ -30,7 +30,7 @@ class Case(hook.Case):
 
     def configure(self, database, more=""):
         with open(os.open(self.dir + "/conf", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as f:
-            f.write("database = %s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n%s\n" % (database, hook.PATH, hook.SECRET, more))
+            f.write("database = %s\nspool = off\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n%s\n" % (database, hook.PATH, hook.SECRET, more))
 
     def operator(self, *args, before=()):
         return subprocess.run([*before, PROGRAMS + "hookonce", *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
