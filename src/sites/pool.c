@@ -16,7 +16,7 @@ enum {
 };
 
 /* See pool_defer_ms. */
-enum { BATCHING_PROCESSES = 2, QUICK_MS = 10, SEPARATE_WORK_MS = 1000 };
+enum { BATCHING_PROCESSES = 2, QUICK_MS = 20, SEPARATE_WORK_MS = 1000 };
 
 /* The layouts of these two structs are the format of the shared map "pool", which processes of
  * different releases may use at the same time. */

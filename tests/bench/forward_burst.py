@@ -215,8 +215,17 @@ class Site:
     def deliver(self, event: Event) -> None:
         self.sent[event.id] = event, time.monotonic()
         request = hook.signed(event.body, path=PATH), event.body
-        response = self.responder.request(*request) if self.responder else hook.cgi(self.env, *request, program=self.build + "/hookonce.fcgi")
+        response = self.responder.request(*request) if self.responder else self.cgi(*request)
         assert response.status == 200, response
+
+    def cgi(self, variables: dict[str, str], body: bytes) -> hook.Answer:
+        """Like a web server, it has the response when the program closes its output. The program then goes on to drain."""
+        program = deployment.start(self.stack, [self.build + "/hookonce.fcgi"], env={**self.env, **variables},
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        with program.stdin, program.stdout:
+            program.stdin.write(body)
+            program.stdin.close()
+            return hook.Answer(program.stdout.read(), "")
 
     def deliver_spaced(self, events: list[Event], seconds: float) -> None:
         for event in events:

@@ -8,7 +8,7 @@ MUTANTS = {
     7: (
         ("all processes split a burst", [("src/sites/pool.c", "BATCHING_PROCESSES = 2", "BATCHING_PROCESSES = 200")],
          ["receive/test_deferring.py::Deferring::test_requests_wait_for_a_batch"]),
-        ("requests wait for a killed process", [("src/sites/pool.c", "QUICK_MS = 10,", "QUICK_MS = 100000,")],
+        ("requests wait for a killed process", [("src/sites/pool.c", "QUICK_MS = 20,", "QUICK_MS = 100000,")],
          ["receive/test_deferring.py::Deferring::test_killed_processes"]),
         ("requests wait for a slow database", [("src/sites/pool.c", "self != NULL && last_batch_was_quick", "self != NULL")],
          ["receive/test_deferring.py::Deferring::test_slow_database"]),

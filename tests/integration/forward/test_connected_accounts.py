@@ -1,5 +1,6 @@
 """Stripe Connect: without the key account, forwards get the events of connected accounts, and handlers do not."""
 import json
+import re
 
 import hook
 import receiver
@@ -45,7 +46,8 @@ class ConnectedAccounts(hook.Case):
                 self.assertReached(["evt_1", "evt_2"], 0)
         self.hookonce("status", "--check")
         self.assertNotRegex(self.hookonce("show", "evt_2").stdout, "last error|ignored")
-        self.assertNotIn("account", self.hookonce("list").stdout + self.hookonce("config").stdout.replace(self.db.name, ""))
+        settings = re.sub(r"(?m)^related = .*", "", self.hookonce("config").stdout)  # one of its paths is the event's account
+        self.assertNotIn("account", self.hookonce("list").stdout + settings.replace(self.db.name, ""))
 
     def test_a_written_key_applies_to_forwards_too(self):
         self.configure("account = none")

@@ -82,7 +82,7 @@ class UrlSection(Settings):
                 printed = self.cli("config")
                 self.write_conf(printed[printed.index("[endpoint"):])
                 self.assertEqual(self.settings(self.cli("config")), self.settings(printed))
-                self.assertLessEqual({"type = http", "rate = 600/min", "concurrency = 1"}, self.settings(printed))
+                self.assertLessEqual({"type = http", "rate = 600/min", "concurrency = auto"}, self.settings(printed))
 
     @staticmethod
     def settings(printed):
