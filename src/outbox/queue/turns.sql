@@ -36,7 +36,7 @@ SELECT count(*) FILTER (WHERE available_at > now()) AS running,
 
 -- part: turns_just_failed
 -- The failed deliveries to the sink "name" that hold their related ones back.
-SELECT tenant, related, attempts FROM hookonce_queue
+SELECT tenant, related, attempts, available_at FROM hookonce_queue
  WHERE state = 'retrying' AND related IS NOT NULL AND sink = name AND holds_until > now()
  ORDER BY holds_until
 
@@ -82,7 +82,8 @@ WITH sinks AS (
   SELECT *, (SELECT true FROM hookonce_queue WHERE options ? 'probes' AND outage = name AND lease_token IS NULL LIMIT 1) AS awaits_sign,
          coalesce(taken_alone OR awaits_first_retry, false) AS retries_alone
     FROM sinks, LATERAL (
-           SELECT count(*) > 0 AS has_just_failed, bool_or(attempts = 1) AS awaits_first_retry FROM (
+           SELECT count(*) > 0 AS has_just_failed, bool_or(attempts = 1) AS awaits_first_retry,
+                  bool_or(attempts = 1 AND available_at <= now()) AS first_retry_is_due FROM (
              -- include: turns_just_failed
            ) AS failed WHERE options ? 'window'
          ) AS failures, LATERAL (
@@ -122,7 +123,7 @@ WITH sinks AS (
 -- 6. May the claim take the turn, or join it? It may after "free" and "probed". While deliveries await a sign or their first
 --    retry, attempts go singly. OFFSET 0 makes PostgreSQL decide this only once.
 ), decided AS (
-  SELECT name, options, untried, interrupted, retries_yield_until, has_just_failed,
+  SELECT name, options, untried, interrupted, retries_yield_until, has_just_failed, first_retry_is_due,
          options ? 'window' AND (running > 0 OR has_just_failed) AND has_due AND is_held IS NOT TRUE AS is_busy,
          CASE WHEN awaits_sign OR retries_alone THEN 1 ELSE least(room, (options ->> 'most')::integer) END AS most, CASE
            WHEN room > 0 AND awaits_sign IS NOT TRUE AND NOT retries_alone THEN 'free'
@@ -154,11 +155,11 @@ WITH sinks AS (
     FROM decided
 
 -- 8. In which order does the claim read the tiers? An interrupted delivery has not failed, so it is still at the front.
---    One that has just failed must not follow the untried deliveries that it holds back.
+--    One that has just failed must not follow the untried deliveries that it holds back. A first retry never yields.
 ), ordered AS (
   SELECT *, CASE WHEN interrupted THEN jsonb_build_array(retries || '{"states": ["sending"]}') ELSE '[]' END
          || CASE WHEN retries_yield AND options ? 'spaced' THEN jsonb_build_array(untried)
-                 WHEN retries_yield IS NOT TRUE AND (has_just_failed OR retry_leads) THEN jsonb_build_array(retries, untried)
+                 WHEN first_retry_is_due OR retries_yield IS NOT TRUE AND (has_just_failed OR retry_leads) THEN jsonb_build_array(retries, untried)
                  ELSE jsonb_build_array(untried, retries) END AS tiers
     FROM first_retry, LATERAL (SELECT options -> 'retries' AS retries, retries_yield_until > now() AS retries_yield) AS named
 )

@@ -194,6 +194,17 @@ class Backlog(Waiting):
         self.failing = {"evt_599", "evt_600"}
         self.assertCountEqual(self.tried(), self.failing)
 
+    @hook.long
+    def test_later_batches_are_not_superseded(self):
+        self.forward(MANY)
+        self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at)"
+                    " SELECT 'stripe', 'billing', 'evt_' || n, 't', '{}', now() FROM generate_series(1, 600) AS n;"
+                    "SELECT hookonce_forward('stripe', 'billing', array_agg(event_id), '[{\"sink\": \"app\", \"order\": \"all\", \"latest\": true}]')"
+                    "  FROM webhook_inbox")
+        self.cli("forward", "pause", "app")
+        self.sent()
+        self.assertEqual(self.db.count("hookonce_queue", "state = 'pending'"), 600)
+
     @hook.slow
     def test_cost_of_a_batch_does_not_grow_with_the_backlog(self):
         self.forward(MANY, ORDER)

@@ -141,6 +141,14 @@ class Related(Dispatch):
         self.assertEqual(self.db.sql("SELECT leased FROM beside_retries"), [("1",), ("1",)])
         self.assertEqual([name for name in self.sent() if name[0] == "f"], ["f1", "f1", "f2"])
 
+    def test_first_retry_does_not_yield(self):
+        """It would otherwise wait for the event that it holds back."""
+        self.failures = {"a1": 1}
+        self.receive("a1", "a2")
+        self.db.sql("INSERT INTO hookonce_sinks (name, retries_yield_until) VALUES ('billing', now() + interval '1 h')")
+        self.finish(self.start("--drain"))
+        self.assertEqual(self.sent(), ["a1", "a1", "a2"])
+
     def test_lasting_failure_steps_aside(self):
         self.failures = {"a1": 100}
         self.receive("a1", "a2")
