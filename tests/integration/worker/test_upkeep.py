@@ -57,7 +57,7 @@ class Drains(Logged):
         self.log_from_here()
         self.deliver(event("evt_2"), t=int(self.clock.now()))
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_1", "evt_2"])
-        self.assertIn(self.statements(), range(20, 66))
+        self.assertIn(self.statements(), range(20, 61))
         self.assertLessEqual(self.statements(CLAIMS), 3, "for the event, for unrelated ones beside it, and after it")
 
     def test_one_of_many_does_the_upkeep_after_a_minute(self):
