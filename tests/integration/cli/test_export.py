@@ -11,7 +11,7 @@ import tempfile
 
 import hook
 import postgres
-from cli_case import HandsCase
+from cli_case import BUILD_INDEX, HandsCase
 from export_case import insert, pooled_url, standby_url
 
 SPREAD = "now() - interval '30 days' + n / 70 * interval '1 hour'"
@@ -51,6 +51,15 @@ class Export(HandsCase):
             unindexed = self.ids("--search", word)
             self.assertCountEqual(unindexed, self.listed("find", word) or ["some"])
             self.assertEqual(self.ids("--search", word), unindexed)
+
+    def test_a_search_that_ends_inside_a_row_of_the_index(self):
+        """reconcile marks a receipt with an index row of its own, which lies inside the row that has the words."""
+        self.db.sql(insert(9, received_at="now() - interval '10 hours' + n * interval '1 hour'", payload=CUSTOMER))
+        self.ok(*BUILD_INDEX)
+        self.assertEqual(self.db.count("hookonce_index"), 1)
+        self.db.sql("INSERT INTO hookonce_index SELECT received_at, received_at, '{}' FROM webhook_inbox WHERE event_id = 'evt_6'")
+        for until, expected in ("9h 30m", []), ("6h 30m", ["evt_1"]), ("3h 30m", ["evt_1"]), ("1h 30m", ["evt_1", "evt_8"]):
+            self.assertEqual(self.ids("--search", "cus_1", "--until", until), expected, until)
 
     def test_payloads_are_optional_exact_and_audited(self):
         payload = r'{"n": 123456789012345678901234567890.10, "s": "é\n\";=1"}'
