@@ -20,6 +20,10 @@ SELECT pg_advisory_xact_lock(7309471201)
 -- One process at a time changes the search index.
 SELECT pg_advisory_xact_lock(7309471202)
 
+-- name: try_lock_search_index
+-- The same lock, without waiting. Returns 1 if it was free, and otherwise 0.
+SELECT pg_try_advisory_xact_lock(7309471202)::integer
+
 -- part: lock_pause
 -- No receipt is held back while its endpoint's pause ends.
 730947123,

@@ -46,6 +46,22 @@ class Cost(cli_case.HandsCase):
             self.assertIn("evt_777 ", self.ok("find", "order_777"))
             self.assertEqual(self.db.count("webhook_inbox", INDEXED), steps * STEP)
 
+    def test_find_leaves_the_index_to_another_writer(self):
+        self.store(9)
+        self.db.sql("SELECT pg_advisory_lock(7309471202)")
+        run = self.hookonce("find", "order_7")
+        self.assertEqual(("evt_7 " in run.stdout, run.stderr, self.db.count("hookonce_index")), (True, "", 0))
+        self.db.sql("SELECT pg_advisory_unlock(7309471202)")
+        self.ok("find", "order_7")
+        self.assertEqual(self.db.count("hookonce_index"), 1)
+
+    def test_a_failure_to_index_is_only_a_warning(self):
+        self.store(9)
+        self.db.sql("ALTER TABLE hookonce_index ADD CONSTRAINT is_full CHECK (false)")
+        run = self.hookonce("find", "order_7")
+        self.assertEqual((run.returncode, "evt_7 " in run.stdout), (0, True))
+        self.assertRegex(run.stderr, "search index could not be updated: .*is_full")
+
     def test_without_an_index_a_common_word_stops_the_search_early(self):
         self.store(RECEIPTS)
         read = sum(scan.rows for scan in self.scans("find", "order", "--limit", "5") if "boundaries" in scan.statement)
