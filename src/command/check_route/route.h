@@ -67,17 +67,17 @@ enum status route_send(struct route *route, enum route_request kind, int count,
  * Errors as for route_send. */
 enum status route_send_different(struct route *route, int count, struct reply *replies) MUST_CHECK;
 
-/* Finds out whether each of the next count events has a value at the places, which may be NULL, and
- * shares none with another. That is never so for a stored event. */
-enum status route_are_distinct(const struct route *route, const char *places, int count,
-                               bool *are_distinct) MUST_CHECK;
+/* Counts the next events, up to most, until one has no value at the places or shares one with an
+ * earlier event. The count is 0 if places is NULL, and for a stored event. */
+enum status route_count_distinct(const struct route *route, const char *places, int most,
+                                 int *count) MUST_CHECK;
 
 /* Returns the forward's limit, or 16 for a forward that sends one event at a time: its burst shows
  * what a higher limit would do. */
 int route_burst_size(const struct route *route) MUST_CHECK;
 
-/* Sends route_burst_size further events at once, each with its own key and a forced rollback.
+/* Sends count further events at once, each with its own key and a forced rollback.
  * Stops waiting when the route has been silent for much longer than any response has taken. */
-enum status route_burst(struct route *route, struct reply *replies) MUST_CHECK;
+enum status route_burst(struct route *route, int count, struct reply *replies) MUST_CHECK;
 
 #endif

@@ -376,7 +376,11 @@ class TwoCustomers(CheckRoute):
 
             def transaction(self, request, key):
                 return 500 if self.overlapped else super().transaction(request, key)
-        self.assertFailsOnly(Wedged, "two customers", "fails every event since.*concurrency = 1")
+        self.assertFailsOnly(Wedged, "two customers", "fails every event since.*set concurrency = 1")
+        for key, said in ("concurrency = 1", "keep the forward's concurrency = 1"), ("order = all", "the forward's order"):
+            self.forward(key)
+            self.assertRegex(self.check(Wedged)["two customers"], "^warning .*fails every event since.*" + said)
+            self.assertFalse(self.proven or "FAILED" in self.printed, self.printed)
 
     def test_a_route_that_knows_only_some_customers(self):
         class Ignores(Route):
@@ -392,7 +396,7 @@ class TwoCustomers(CheckRoute):
             self.assertRegex(name + " " + line, "^two customers skipped .*--set twice")
         self.app.requests.clear()
         self.assertEqual(self.check(Rejects, *SAMPLE, "--set", "data.object.customer=cus_1", "--set", "body:data.object.customer=cus_2"), {})
-        self.assertEqual({customer_of(request) for request in self.app.requests[-18:-16]}, {"cus_1", "cus_2"})
+        self.assertEqual({customer_of(request) for request in self.app.requests[-20:-18]}, {"cus_1", "cus_2"})
 
     def test_a_new_customer_may_have_a_larger_effect(self):
         class Welcomes(Route):
@@ -435,6 +439,8 @@ class TwoCustomers(CheckRoute):
 
 @hook.slow
 class Bursts(CheckRoute):
+    TWO_CUSTOMERS = *SAMPLE, "--set", "data.object.customer=cus_1", "--set", "data.object.customer=cus_2"
+
     def crowded(self, size, outcome):
         """A route that holds each trial after the pair until size of them have arrived, and then responds with outcome(request)."""
         over = threading.Event()
@@ -477,6 +483,27 @@ class Bursts(CheckRoute):
     def test_the_default_sends_no_burst_of_one_customer(self):
         problems = self.check(self.crowded(16, lambda request: 500), *SAMPLE, "--set", "data.object.customer=cus_1")
         self.assertRegex(problems["burst"], "^warning .*only unrelated events together")
+
+    def test_two_given_customers_make_a_burst_of_two(self):
+        ended = threading.Event()
+        self.addCleanup(ended.set)
+        self.assertFailsOnly(self.crowded(2, lambda request: self.route.work(request)), "burst", r"\+1.*share a connection", *self.TWO_CUSTOMERS)
+        self.assertFailsOnly(self.crowded(2, lambda request: ended.wait() and 500), "burst", "1 of 2 .*no response.*deadlock", *self.TWO_CUSTOMERS)
+
+    def test_a_full_burst_follows_a_harmless_small_one(self):
+        class TakesTwo(Route):
+            trials = itertools.count()
+
+            def trial(self, request, key):
+                return 500 if len(self.marks) == 6 and next(self.trials) >= 2 else super().trial(request, key)
+        self.assertRegex(self.check(TakesTwo, *self.TWO_CUSTOMERS)["burst"], "^warning .*cannot take 16 events at once")
+
+    def test_an_order_that_keeps_the_burst_apart(self):
+        for keys, said in (("concurrency = 16\norder = all", "^warning .*order keeps these samples apart"),
+                           ("order = all", "^warning .*order keeps these samples apart"),
+                           ("concurrency = 16\norder = body:data.object.customer", "^FAILED .*share a connection")):
+            self.forward(keys)
+            self.assertRegex(self.check(self.crowded(16, lambda request: self.route.work(request)))["burst"], said)
 
     def test_a_forward_that_causes_no_burst(self):
         self.forward("concurrency = 1")
