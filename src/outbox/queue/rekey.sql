@@ -53,7 +53,7 @@ WITH stale AS MATERIALIZED (
 -- 3. What becomes of each? One that waits for the end of its attempt is left as it is.
 ), decided AS (
   SELECT *, CASE WHEN key IS NOT DISTINCT FROM old_key THEN 'stays'
-                 WHEN state = 'dead' THEN 'rests'
+                 WHEN state = 'dead' THEN 'unblocks'
                  WHEN key IS NULL THEN 'leaves'
                  WHEN leased THEN 'waits'
                  ELSE 'joins' END AS change
@@ -66,10 +66,10 @@ WITH stale AS MATERIALIZED (
 -- 5. One that loses its key waits for no other. Heads have gone to the back of the queue, so an untried one gets its old place.
 ), unordered AS (
   UPDATE hookonce_queue AS q
-     SET order_key = NULL, latest = NULL, keyed_by = CASE change WHEN 'rests' THEN '' ELSE $order END,
+     SET order_key = NULL, latest = NULL, keyed_by = CASE change WHEN 'unblocks' THEN '' ELSE $order END,
          state = CASE WHEN q.state NOT IN ('new', 'blocked') THEN q.state WHEN attempts = 0 THEN 'pending' ELSE 'retrying' END,
          available_at = CASE WHEN attempts = 0 THEN least(available_at, moved_to, waiting_since) ELSE available_at END
-    FROM decided WHERE ctid = row_version AND change IN ('rests', 'leaves')
+    FROM decided WHERE ctid = row_version AND change IN ('unblocks', 'leaves')
 
 -- 6. One that gets another key is admitted again.
 ), ordered AS (
