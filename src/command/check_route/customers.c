@@ -29,7 +29,7 @@ static void fields_release(struct fields *fields)
 static enum status fields_read(struct customer_sample sample, struct fields *out)
 {
     struct scheme unlisted = *sample.event.scheme;
-    bool is_form;
+    bool is_form = false;
 
     unlisted.each = NULL; /* the paths start at a list's element */
     sample.event.scheme = &unlisted;
