@@ -1,4 +1,4 @@
-"""Release 1.11.0 ordered no forward unless it was told to. What it has left in the queue stays unordered."""
+"""Release 1.11.0 ordered no forward unless it was told to. A dead letter that it has left blocks nothing until it is retried."""
 import subprocess
 
 import hook
@@ -41,6 +41,6 @@ class PresetOrder(OrderCase):
         self.failing = {1}
         self.cli("forward", "retry", "--yes")
         self.dispatch()
-        self.assertEqual(self.applied, [2, 3, 4, 5, 6])
+        self.assertEqual(self.applied, [2, 3, 4])
         self.repair()
-        self.assertEqual((self.applied, self.db.count("hookonce_queue")), ([2, 3, 4, 5, 6, 1], 0))
+        self.assertEqual((self.applied, self.db.count("hookonce_queue")), ([2, 3, 4, 1, 5, 6], 0))
