@@ -4,7 +4,8 @@
  *
  * A turn is one attempt's lease. If the endpoint has "related", and no number is written, then the
  * sink shares turns: two events overlap if they are unrelated, and could have overlapped without
- * hookonce. The rules 1 to 4 hold within each tenant, and related.sql applies them.
+ * hookonce. related.sql applies the rules 1 to 4. They compare only one tenant's deliveries, except
+ * that a first retry goes alone in the whole sink.
  * 1. Two deliveries are related if they share a key, or if one has none (hookonce_queue.related).
  * 2. The line is the first TURNS_WINDOW due deliveries. One of them waits while a related one is
  *    running, or precedes it. Those that "order" blocks are not due, and so are not in the line.
@@ -23,7 +24,8 @@
  * 8. Due retries go before untried deliveries, which arrived later. The backoff has no jitter.
  * 9. While failed deliveries await a sign, attempts go singly, and a probe precedes each. Otherwise
  *    the delivery that discovers the repair would overtake them all.
- * 10. After a retry has failed, retries yield to untried deliveries for four times as long.
+ * 10. After a retry has failed, retries yield to untried deliveries for four times as long. A
+ *     first retry by rule 3 does not yield.
  * 11. The last attempt makes up for the time that early retries have saved. */
 #ifndef HOOKONCE_OUTBOX_TURNS_H
 #define HOOKONCE_OUTBOX_TURNS_H
