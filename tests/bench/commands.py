@@ -21,6 +21,7 @@ import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
+import deployment  # noqa: E402
 import hook  # noqa: E402
 import postgres  # noqa: E402
 import receiver  # noqa: E402
@@ -222,17 +223,10 @@ class Site:
             self.copy(events)
         return int(self.sql("SELECT count(*) FROM webhook_inbox")[0][0])
 
-    def backends_reaped(self):
-        children = subprocess.check_output(["ps", "-o", "args=", "--ppid", str(self.postmaster)], text=True)
-        return children.count("[local]") == 1 and "[postgres]" not in children  # only this script's session is left
-
     def server_usage(self):
         """CPU milliseconds of the backends that have ended, and the buffers that they have read."""
-        hook.wait_for(self.backends_reaped)
-        with open("/proc/%d/stat" % self.postmaster) as stat:
-            ticks = sum(map(int, stat.read().split()[15:17]))
-        buffers = self.sql("SELECT sum(blks_hit + blks_read) FROM pg_stat_database")[0][0]
-        return 1000 * ticks / os.sysconf("SC_CLK_TCK"), int(buffers)
+        seconds, buffers = deployment.backend_usage(self.postmaster, self.sql)
+        return 1000 * seconds, buffers
 
     def measure(self, work, rounds, prepare=None):
         """The means of the program's CPU milliseconds, PostgreSQL's, and the buffers."""

@@ -24,6 +24,18 @@ def sample_event(**changes):
     return json.dumps({**event, **changes}, separators=(",", ":")).encode()
 
 
+def backend_usage(postmaster, sql):
+    """The CPU seconds of a server's backends, and the buffers that they have read. Waits until only the session of sql is left."""
+    def reaped():
+        children = subprocess.check_output(["ps", "-o", "args=", "--ppid", str(postmaster)], text=True)
+        return children.count("[local]") == 1 and "[postgres]" not in children
+
+    hook.wait_for(reaped)
+    with open("/proc/%d/stat" % postmaster) as stat:
+        ticks = sum(map(int, stat.read().split()[15:17]))
+    return ticks / os.sysconf("SC_CLK_TCK"), int(sql("SELECT sum(blks_hit + blks_read) FROM pg_stat_database")[0][0])
+
+
 def tool(name):
     """The path of a benchmark's helper program. If the measured build lacks it, it is built in this checkout."""
     if os.path.exists(hook.BUILD + "/" + name):

@@ -186,13 +186,12 @@ class Burst(hook.Case):
         time.sleep(0.2)  # leaves the processors to the application
         return self.db.count("hookonce_queue", "state <> 'dead'")
 
-    def errors_of(self, application, way, overlaps=True):
-        """Returns the entries of the state that are wrong. overlaps: different customers' events must have met in the application."""
+    def errors_of(self, application, way):
+        """Returns the entries of the state that are wrong. Different customers' events must have met in the application."""
         state, right, requests = application.state(), application.right(), Requests(application)
         errors = {key: (state.get(key), right.get(key)) for key in state.keys() | right.keys() if state.get(key) != right.get(key)}
         print("%s: %d requests, up to %d customers at once, %d of %d entries wrong" % (way, requests.count, requests.most_customers, len(errors), len(right)))
-        if overlaps:
-            self.assertGreater(requests.most_customers, 1, way)
+        self.assertGreater(requests.most_customers, 1, way)
         self.assertEqual(requests.related_overlaps, [], way)
         return errors
 
