@@ -1,4 +1,4 @@
-"""make test-boot: on a server with lighttpd and runit, twelve commands from the guides give a booked payment, a forward and the dashboard,
+"""make test-boot: on a server with lighttpd and runit, twelve commands from the guides give a stored payment, a forward and the dashboard,
 which survive a reboot. runit may run under systemd, or be the server's init. The same run scripts work under daemontools and s6."""
 import os
 import re

@@ -58,7 +58,7 @@ class Boot(unittest.TestCase):
         self.assertIn("none) [%s]" % server, said)
         self.assertNotIn("none running", said)
         self.host.run(re.search("syslog, which is not running: (.*)", said)[1] + " -y; logger --socket-errors=on test")
-        hook.wait_for(lambda: self.host.run(LEDGER) == "1\n", 120, "the payment")
+        self.assertEqual(self.host.run(LEDGER), "0\n")
         return reader.login
 
     def check_retry_after_reboot(self, login):

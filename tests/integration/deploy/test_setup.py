@@ -141,6 +141,29 @@ class Setup(hook.Case):
             self.setup("--endpoint", "code", "--forward", "http://127.0.0.1:1/b", "--once")
             self.assertEqual(conf.read_text(), text % ("once = on\n", "b", "on"))
 
+    def booked(self):
+        return hook.psql(hook.CONNINFO + " dbname=" + self.name, "SELECT count(*) FROM invoices")[0][0]
+
+    def test_a_new_endpoint_that_forwards_has_no_ledger(self):
+        for _ in range(2):
+            self.setup("--secret", "env:SECRET", "--forward", "http://127.0.0.1:1/")
+        self.deliver(PAYMENT, "accepted", path=PROVIDER, **self.installed)
+        self.assertEqual(self.booked(), "0")
+        self.setup("--provider", "github", "--secret", "env:SECRET", "--forward", "http://127.0.0.1:1/")
+        text = pathlib.Path(self.conf).read_text()
+        self.assertEqual([text.count(line) for line in ("builtin_handlers", "keep_messages = 30d\n", "keep_reviews = 90d\n")], [1, 1, 1])
+
+    def test_a_forward_does_not_stop_an_existing_ledger(self):
+        """Neither does the file get a retention that it did not have."""
+        self.setup("--secret", "env:SECRET")
+        conf = pathlib.Path(self.conf)
+        conf.write_text(re.sub("keep_.*\n", "", conf.read_text()))
+        for url in "http://127.0.0.1:1/", "http://127.0.0.1:1/other":
+            self.setup("--forward", url)
+        self.deliver(PAYMENT, "accepted", path=PROVIDER, **self.installed)
+        self.assertEqual(self.booked(), "1")
+        self.assertNotIn("keep_", conf.read_text())
+
     def test_start_is_checked_first(self):
         self.assertIn("--start needs the configuration /etc/hookonce.conf", self.setup("--secret", "env:SECRET", "--start", code=2))
         self.assertEqual(os.listdir(self.dir), [])

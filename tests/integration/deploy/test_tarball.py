@@ -34,6 +34,16 @@ class Configuration(unittest.TestCase):
                 run = subprocess.run([hook.OPERATOR, "config", "--config", conf.name], env=hook.environment(), capture_output=True, text=True)
             self.assertIn(says, run.stderr)
             self.assertEqual(run.returncode == 0, says == "", run)
+        self.assertLessEqual({"builtin_handlers = off", "keep_messages = 30d", "keep_reviews = 90d"}, set(run.stdout.splitlines()))
+
+    def test_another_provider(self):
+        """The line about Stripe's ledger may stay."""
+        with open(hook.ROOT + "/httpd-conf/packaging/tarball/home.conf") as f, tempfile.NamedTemporaryFile("w") as conf:
+            conf.write(f.read().replace("database =\n", "database = postgresql:///x\n").replace("secret =\n", "secret = a-secret-of-mine\n")
+                       .replace("stripe\n", "github\n"))
+            conf.flush()
+            run = subprocess.run([hook.OPERATOR, "config", "--config", conf.name], env=hook.environment(), capture_output=True, text=True)
+        self.assertEqual((run.returncode, run.stderr), (0, ""))
 
 
 @hook.slow

@@ -104,8 +104,8 @@ class FirstDay(unittest.TestCase):
         """Returns the secret that setup was given."""
         secret = self.start_shop()
         self.assertNotIn("pg_dump", self.reader.readme(first_hour.SHOP, secret))
-        self.type("sudo hookonce trigger stripe invoice.paid")
-        hook.wait_for(lambda: self.query("SELECT count(*) FROM ledger_entries") == ["1"], 120, "the payment")
+        self.assertIn("accepted", self.type("sudo hookonce trigger stripe invoice.paid"))
+        self.assertEqual(self.query("SELECT count(*) FROM invoices"), ["0"])
         self.enter_sql("sudo -u postgres psql billing", *guides.blocks("README", "Or handle it in SQL"))
         return secret
 

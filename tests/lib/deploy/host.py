@@ -191,8 +191,8 @@ class Host:
                 os.chmod(self.path("home/me/" + member.name), 0o755 if member.isdir() else 0o644)
 
     def fill(self, database):
-        """Types the two values into the configuration."""
-        text = self.read("home/me/.hookonce.conf")
+        """Types the two values into the configuration, and turns the ledger on, in which the tests count payments."""
+        text = self.read("home/me/.hookonce.conf").replace("builtin_handlers = off\n", "")
         text = re.sub("(?m)^database =$", "database = " + database, text)
         self.write("home/me/.hookonce.conf", re.sub("(?m)^secret =$", "secret = " + hook.SECRET, text))
 

@@ -45,12 +45,12 @@ class Checks(unittest.TestCase):
         return event
 
     def check_works(self):
-        """Every payment so far, and a new one, is booked and forwarded once. The dashboard shows it, and doctor finds nothing."""
+        """Every payment so far, and a new one, is stored and forwarded once. The dashboard shows it, and doctor finds nothing."""
         hook.wait_for(lambda: set(self.sent) <= set(self.host.run("cat /srv/events").split()), 120, "the earlier forwards")
         event = self.deliver()
         hook.wait_for(lambda: event in self.host.run("cat /srv/events").split(), FORWARD_SECONDS, "the forward")
         self.assertCountEqual(self.host.run("cat /srv/events").split(), self.sent)
-        hook.wait_for(lambda: self.sql("SELECT count(*) FROM ledger_entries") == str(len(self.sent)), 120, "the payments")
+        hook.wait_for(lambda: self.sql("SELECT count(*) FROM hookonce_receipts WHERE state = 'processed'") == str(len(self.sent)), 120, "the payments")
         self.assertEqual(self.host.curl("/hookonce/dashboard/events")[0], 401)
         self.assertIn(event, self.host.curl("/hookonce/dashboard/events", "-u", self.login)[1])
         hook.wait_for(lambda: "responder_down" not in self.host.run("sudo hookonce doctor", code=None), 60, "a heartbeat")
