@@ -151,6 +151,7 @@ class Mover:
         replica.unsubscribe(copied.copy, self.id)
         replica.drop_slots(self.source, self.site)
         copied.refresh_bindings()
+        copied.forget_origins()
         copied.refresh_views()
         copied.drop_deputy()
         catalog.copy_roles(self.source, self.target, self.site)

@@ -41,6 +41,9 @@ SELECT handler, known_as, coalesce(to_regprocedure(handler), (SELECT oid::regpro
 REBIND = """
 UPDATE ONLY {table} SET handler = {signature}, known_as = {here} || to_regprocedure({signature})::oid
  WHERE (handler, known_as) IS NOT DISTINCT FROM {binding}"""
+ORIGIN_TABLES = """
+SELECT c.oid::regclass::text FROM pg_class AS c JOIN pg_attribute ON attrelid = c.oid
+ WHERE relname = 'hookonce_origin' AND relkind = 'r' AND attname = 'known_as' AND atttypid = 'text'::regtype"""
 # The relations of some kinds, whether each is populated, and whether a superuser owns it.
 RELATIONS = ("SELECT oid::regclass::text, relispopulated, relowner IN (" + owners.SUPERUSERS + ")"
              " FROM pg_class WHERE relkind = ANY (%s) AND relpersistence <> 't' AND oid >= 16384 ORDER BY oid")
@@ -153,6 +156,11 @@ class Replica:
                 if signature is not None:
                     self.writer.run(REBIND.format(table=table, here=new, signature=self.writer.literal(signature),
                                                   binding=self.writer.literal((handler, known_as))))
+
+    def forget_origins(self) -> None:
+        """With the original's identity, the copy would look like a restored dump, and get reviews for missing events."""
+        for table in self.original.column(ORIGIN_TABLES):
+            self.writer.run("UPDATE ONLY %s SET known_as = ''" % table)
 
     def refresh_views(self) -> None:
         """A superuser's view gets no search_path, in which its functions could find the site's."""

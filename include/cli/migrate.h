@@ -3,14 +3,16 @@
 #define HOOKONCE_MIGRATE_H
 
 #include "cli/cmd.h"
+#include "outbox/restore.h"
 #include <stdbool.h>
 
 #define MIGRATE_SECONDS 600
 
 struct migrate_options {
-    bool second;   /* create an inbox even if another schema has one */
-    bool recreate; /* create lost tables empty, even if other tables have data */
-    bool restored; /* the operator says that the database was restored or rebuilt */
+    bool second;            /* create an inbox even if another schema has one */
+    bool recreate;          /* create lost tables empty, even if other tables have data */
+    enum restore_kind copy; /* what the operator says about the database's origin */
+    const char *endpoints;  /* from restore_endpoints; NULL: the configuration is unknown */
 };
 
 /* Repairs the schema, applies the missing migrations, and prints what it did. Reports failures. cmd

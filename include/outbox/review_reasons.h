@@ -9,5 +9,7 @@
 #define REVIEW_CONTRADICTION "applied_with_error"
 /* A sink's application wrote to a table that cannot roll back. One review stands for the sink. */
 #define REVIEW_NO_ROLLBACK "no_rollback"
+/* An endpoint may lack the events of the period between a backup and its restore. */
+#define REVIEW_RESTORE_GAP "restore_gap"
 
 #endif

@@ -32,7 +32,7 @@ CASE provider WHEN 'sink' THEN NULL
               WHEN 'outbox' THEN (SELECT source_event_id FROM outbox
                                    WHERE idempotency_key = webhook_reviews.event_id
                                       OR outbox.id = substring(webhook_reviews.event_id FROM '^outbox:([0-9]{1,18})$')::bigint LIMIT 1)
-              ELSE CASE WHEN reason <> 'reconcile_incomplete' THEN event_id END END
+              ELSE CASE WHEN reason NOT IN ('reconcile_incomplete', 'restore_gap') THEN event_id END END
 
 -- name: reviews_event
 -- A column for people: the event that a review is about. Only a message that no event has caused is named by its key.
@@ -65,7 +65,7 @@ CASE WHEN jsonb_typeof(webhook_reviews.detail) = 'object'
    AND CASE WHEN provider = 'outbox' THEN event_id IN (SELECT :message_key FROM outbox WHERE source_event_id = $event_id)
             WHEN reason = 'variant'
             THEN id IN (SELECT review_id FROM webhook_variants AS v WHERE v.event_id = $event_id AND :variant_undecided)
-            ELSE provider <> 'sink' AND reason <> 'reconcile_incomplete' AND event_id = $event_id END
+            ELSE provider <> 'sink' AND reason NOT IN ('reconcile_incomplete', 'restore_gap') AND event_id = $event_id END
  ORDER BY created_at, id LIMIT 100
 
 -- name: reviews_open_from

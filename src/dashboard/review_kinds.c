@@ -56,6 +56,11 @@ static const struct review_kind kinds[] = {
      "Resolving drops them. If it lists none, correct the cause and fetch again, or resolve it to "
      "accept the gap.",
      CHOICES_RESOLVE},
+    {REVIEW_RESTORE_GAP, "Events may be missing after a restore",
+     "The database was restored from a backup, and lacks the events that arrived after that backup. "
+     "Fetch them on the endpoint's page, with the review's from as since. If hookonce cannot fetch "
+     "them, have the provider resend them, then resolve the review.",
+     CHOICES_RESOLVE},
     {"sink_paused", "Sending paused",
      "An operator paused this destination. Its messages and forwards wait until it is resumed.",
      CHOICES_RESUME},

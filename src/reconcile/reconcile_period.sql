@@ -46,7 +46,7 @@ SELECT (SELECT floor(extract(epoch FROM w.received_at))::bigint FROM webhook_inb
 -- - $last_receipt, the last receipt before the period, unless an earlier run has covered it;
 -- - an hour before a request that failed, was rejected or was misrouted, unless an earlier run has covered it;
 -- - the start of an open review, unless a run has covered it;
--- - what is still listed of a failed run's period, even if it is covered, because only that resolves its review;
+-- - what is still listed of the period of a failed run or a restore, even if it is covered, because only that resolves its review;
 -- - the end of the last covered period.
 -- $oldest_listed is the oldest time that the provider lists. A default run cannot begin before $earliest, so an earlier
 -- time counts as covered if that one is.
@@ -54,7 +54,8 @@ WITH covered AS (
   SELECT tstzrange(covered_from, covered_until, '[]') AS period FROM webhook_reconciled WHERE endpoint = $endpoint
 ), reviews AS (
   SELECT (detail ->> 'from')::timestamptz AS at, NOT detail ? 'whole_period' AS is_of_run FROM webhook_reviews
-   WHERE (provider, endpoint, reason) = ($provider, $endpoint, 'reconcile_incomplete') AND resolved_at IS NULL AND detail ? 'from'
+   WHERE (provider, endpoint) = ($provider, $endpoint) AND reason IN ('reconcile_incomplete', 'restore_gap')
+     AND resolved_at IS NULL AND detail ? 'from'
 ), starts (at) AS (
   SELECT to_timestamp($last_receipt)
    UNION ALL

@@ -57,3 +57,10 @@ UPDATE webhook_reviews
         OR to_timestamp($until) >= (detail ->> 'until')::timestamptz
            AND to_timestamp($from) <= greatest((detail ->> 'from')::timestamptz,
                                             CASE WHEN NOT detail ? 'whole_period' THEN to_timestamp($oldest_listed) END))
+
+-- name: reconcile_clear_restore
+-- with: reconciled
+-- Resolves the endpoint's review of a restore (outbox/queue/restore.sql), if the run between $from and $until covers its period.
+UPDATE webhook_reviews SET resolved_at = now(), note = $note
+ WHERE (provider, endpoint, reason) = ($provider, $endpoint, 'restore_gap') AND resolved_at IS NULL
+   AND to_timestamp($from) <= (detail ->> 'from')::timestamptz AND to_timestamp($until) >= (detail ->> 'until')::timestamptz

@@ -99,7 +99,7 @@ def create_schemas(db, sites):
     dump = subprocess.check_output(["pg_dump", "--schema=hookonce_model", "--no-comments", db.url], text=True)
     with subprocess.Popen(["psql", "-Xq", "-v", "ON_ERROR_STOP=1", db.url], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as psql:
         for site in sites:
-            psql.stdin.write("BEGIN;\n%sCOMMIT;\n" % dump.replace("hookonce_model", site))
+            psql.stdin.write("BEGIN;\n%sUPDATE %s.hookonce_origin SET known_as = '';\nCOMMIT;\n" % (dump.replace("hookonce_model", site), site))
 
 
 def main():

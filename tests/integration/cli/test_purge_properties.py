@@ -63,6 +63,7 @@ def partitioned():
         dump = re.sub(r"(?s)(CREATE TABLE public.%s \(.*?\n\));" % table, r"\1 PARTITION BY HASH (%s);%s" % (key, parts), dump, count=1)
         dump = re.sub(r"ONLY (public.%s\b)" % table, r"\1", dump)
     hook.psql(copy.url, dump)
+    hook.psql(copy.url, "SET session_replication_role = replica; UPDATE hookonce_origin SET known_as = DEFAULT")  # it is no restore
     return "TEMPLATE " + copy.name
 
 

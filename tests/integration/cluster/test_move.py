@@ -425,6 +425,7 @@ class Move(unittest.TestCase):
         self.assertEqual([a.word if a.status == 200 else a.status for a in answers], [503, "duplicate", "processed"])
         self.assertEqual(self.owner("b", "SELECT * FROM orders ORDER BY id"), [("1", "evt_1"), ("2", "evt_2")])
         self.assertEqual(self.owner("b", "SELECT handler, webhook_renamed(known_as) FROM webhook_handlers"), [("public.renamed(jsonb)", "renamed(jsonb)")])
+        self.assertEqual(self.owner("b", "SELECT known_as FROM hookonce_origin"), [("",)])  # so it does not look like a restored dump
         self.assertEqual(sql("b", "postgres", "SELECT role FROM hookonce_cluster.logins WHERE role = 'analyst'"), [("analyst",)])
 
     def test_triggers_on_the_bindings_do_not_fire(self):

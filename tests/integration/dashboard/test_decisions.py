@@ -10,7 +10,7 @@ from receiver import Route
 
 ODD = "evt_odd &#?/+%é"
 REASONS = {"attempts_exhausted", "parked", "message_undelivered", "message_may_be_there", "applied_with_error", "variant", "unidentified",
-           "payment_for_void_invoice", "void_for_paid_invoice", "sink_paused", "sink_stopped", "reconcile_incomplete", "refund_too_large"}
+           "payment_for_void_invoice", "void_for_paid_invoice", "sink_paused", "sink_stopped", "reconcile_incomplete", "restore_gap", "refund_too_large"}
 DEAD_ENDS = re.compile(r"No results\.|not found|No open reviews")
 
 
@@ -50,6 +50,8 @@ class Decisions(ActionCase):
             self.cli("dispatch", "--drain", "--max-attempts", "4")
             self.db.sql("UPDATE outbox SET created_at = now() - interval '4 days' WHERE sink = 'app'")
             self.db.set_state("due", "sink = 'app'")
+        self.cli("migrate", "--restored")
+        self.db.sql("DELETE FROM webhook_reviews WHERE reason = 'restore_gap' AND endpoint <> 'shop'")
         self.assertEqual(self.open_reasons(), REASONS)
 
     def application(self, request):

@@ -314,7 +314,7 @@ class Move(Site):
         wait_for_word("spooled")
         wait_for_word("database_lost")
         self.configure(server.url(copy, server.tcp))
-        self.hookonce("migrate", "--restored")
+        self.hookonce("migrate", "--moved")
         wait_for_word("processed")
         stop.set()
         sender.join()

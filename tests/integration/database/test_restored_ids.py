@@ -122,4 +122,5 @@ class Restored(Forward):
         self.assertNotIn("restored", self.cli("migrate", "--database", url))
         hook.psql(url, "SELECT pg_promote()")
         self.assertIn("was restored", self.cli("migrate", "--database", url))
+        self.assertEqual(hook.psql(url, "SELECT count(*) FROM webhook_reviews WHERE created_at > pg_postmaster_start_time()"), [("0",)])  # as after a failover
         self.assertFresh(url, ())
