@@ -142,7 +142,7 @@ static void print_start_steps(const struct setup *s, const struct conf *conf)
         print_web_steps(s);
 }
 
-static void print_dispatcher_steps(const struct setup *s, const struct conf *conf)
+static void print_dispatcher_steps(const struct setup *s, const struct conf *conf, int *steps)
 {
     const char *option = s->named ? " --config " : "", *file = s->named ? s->conf : "";
     char program[CONF_PATH_MAX];
@@ -151,16 +151,17 @@ static void print_dispatcher_steps(const struct setup *s, const struct conf *con
         (s->supervised && conf != NULL && setup_has_dispatcher(s, conf)))
         return;
     if (s->root) {
-        printf("   Forwarding needs a dispatcher:\n"
-               "   hookonce dispatch%s%s, as %s, from your init system\n",
-               option, file, s->user);
+        setup_step(steps,
+                   "Forwarding needs a dispatcher:\n"
+                   "   hookonce dispatch%s%s, as %s, from your init system",
+                   option, file, s->user);
         return;
     }
     if (s->drains || (conf != NULL && conf->drain_ms > 0)) /* added now, or set before */
-        puts("   The responder sends each forward after its response.\n"
-             "   Retries need this cron job:");
+        setup_step(steps, "The responder sends each forward after its response.\n"
+                          "   Retries need this cron job:");
     else
-        puts("   Forwarding needs a dispatcher:");
+        setup_step(steps, "Forwarding needs a dispatcher:");
     /* Cron's own PATH has neither /usr/local/bin nor ~/bin. */
     printf(
         "   PATH=%s:/usr/bin:/bin\n"
@@ -171,22 +172,26 @@ static void print_dispatcher_steps(const struct setup *s, const struct conf *con
 
 /* An event that reaches the route directly has no key, so even once() would apply it again. A
  * shop's plugin would cause that itself, by registering its URL beside the endpoint's. */
-static void print_replace_advice(const char *provider)
+static void print_replace_advice(const struct preset *preset)
 {
+    const bool may_serve_shop = preset == NULL || preset->payments;
     char guide[CONF_PATH_MAX];
 
-    printf("   If a shop's plugin serves the route, keep the plugin's URL instead, and follow\n"
-           "   %s\n"
-           "   Otherwise, if %s already calls your route, replace that URL instead of\n"
+    if (may_serve_shop)
+        printf("   If a shop's plugin serves the route, keep the plugin's URL instead, and follow\n"
+               "   %s\n",
+               installed_guide("start/shops.md", guide));
+    printf("   %s %s already calls your route, replace that URL instead of\n"
            "   adding a second one, and keep its secret. With both, each event is applied twice.\n",
-           installed_guide("start/shops.md", guide), provider);
+           may_serve_shop ? "Otherwise, if" : "If",
+           preset != NULL ? preset->title : "the provider");
 }
 
 /* Without a forward, the events would never get to the route whose URL was replaced. */
 static void print_route_advice(const struct setup *s)
 {
-    if (s->forward != NULL || (s->existing != NULL && s->existing->forwards.count > 0))
-        print_replace_advice(s->provider->title);
+    if (s->forward != NULL)
+        print_replace_advice(s->provider);
     else
         printf("   This endpoint has no forward, so your application gets none of its events.\n"
                "   If %s already calls a route of yours, leave that URL as it is, and first\n"
@@ -195,79 +200,82 @@ static void print_route_advice(const struct setup *s)
                s->provider->title, s->name);
 }
 
-static void print_preparations(const struct setup *s)
+static void print_preparations(const struct setup *s, int *steps)
 {
     const char *path = s->path;
 
-    if (s->server != NULL && s->root && !setup_routes(s, path))
-        printf("   (%s does not route %s: add it there)\n", s->server->responder.file, path);
-    if (setup_lines_to_complete(s)[0] != '\0')
-        printf("   Complete these lines in %s first:\n%s", s->conf, setup_lines_to_complete(s));
+    if (s->server != NULL && s->root && path[0] == '/' && !setup_routes(s, path))
+        setup_step(steps, "%s does not route %s: add it there.", s->server->responder.file, path);
+    if (s->existing != NULL || setup_lines_to_complete(s)[0] == '\0')
+        return;
+    setup_step(steps, "Complete these lines in %s first:", s->conf);
+    fputs(setup_lines_to_complete(s), stdout);
 }
 
-/* The rule follows from the configuration as setup has left it. Returns the next step's number. */
-static int print_kept_url_steps(const struct setup *s, int number)
+/* The rule follows from the configuration as setup has left it. */
+static void print_kept_url_steps(const struct setup *s, int *steps)
 {
     const struct conf_endpoint *e = NULL;
     SCOPED(conf) *conf = NULL;
 
-    print_preparations(s);
     if (!s->dry && setup_load_conf(s, &conf) == ST_OK && conf != NULL)
         e = conf_endpoint(conf, s->name);
     if (e != NULL && e->wrong == NULL && e->rule != RULE_NONE)
-        return setup_print_rule_steps(s, conf, e, number);
-    printf("%d. Add the web server's rule, which setup prints once the endpoint is usable.\n",
-           number);
-    return number + 1;
+        setup_print_rule_steps(s, conf, e, steps);
+    else
+        setup_step(steps,
+                   "Add the web server's rule, which setup prints once the endpoint is usable.");
 }
 
-/* Returns the next step's number. */
-static int print_endpoint_steps(const struct setup *s, int number)
+static void print_endpoint_steps(const struct setup *s, int *steps)
 {
     const char *path = s->path;
 
-    print_preparations(s);
-    printf("%d. At %s: %s.\n   The URL is https://YOUR.SITE%s\n", number++, s->provider->title,
-           s->provider->setup, path);
+    setup_step(steps, "At %s: %s.\n   The URL is https://YOUR.SITE%s", s->provider->title,
+               s->provider->setup, path);
     print_route_advice(s);
     if (s->provider->evidence == EVIDENCE_THIRD_PARTY)
         printf(
             "   The signature scheme of %s is unconfirmed: only third parties describe it.\n"
             "   If deliveries are rejected although the secret is right, see hookonce providers %s.\n",
             s->provider->title, s->provider->name);
-    printf("%d. Check the installation: %shookonce doctor %s%s%shttps://YOUR.SITE%s\n", number++,
-           s->root ? "sudo " : "", s->named ? "--config " : "", s->named ? s->conf : "",
-           s->named ? " " : "", path);
+    setup_step(steps, "Check the installation: %shookonce doctor %s%s%shttps://YOUR.SITE%s",
+               s->root ? "sudo " : "", s->named ? "--config " : "", s->named ? s->conf : "",
+               s->named ? " " : "", path);
     printf("   Then send a test event from %s: nothing else proves that the secret is right.\n",
            s->provider->title);
-    return number;
 }
 
-/* Returns the next step's number. */
-static int print_forward_advice(const struct setup *s, int number)
+static const struct preset *preset_of(const struct setup *s)
 {
-    const struct preset *preset = s->existing != NULL ? s->existing->preset : s->provider;
-    const bool changes_route = s->forward != NULL || s->rule != NULL;
-
-    if (!changes_route || preset == NULL || preset->forward_advice == NULL)
-        return number;
-    printf("%d. Before you go live, check whether this concerns your route:\n", number);
-    text_paragraph(stdout, "", 3, preset->forward_advice);
-    return number + 1;
+    return s->existing != NULL ? s->existing->preset : s->provider;
 }
 
-static void print_once_step(const struct setup *s, int number)
+/* Returns whether this run gives an endpoint its first forward. */
+static bool begins_to_forward(const struct setup *s)
+{
+    return s->forward != NULL && (s->existing == NULL || s->existing->forwards.count == 0);
+}
+
+static void print_forward_advice(const struct setup *s, int *steps)
+{
+    const struct preset *preset = preset_of(s);
+
+    if (!begins_to_forward(s) || preset == NULL || preset->forward_advice == NULL)
+        return;
+    setup_step(steps, "Before you go live, check whether this concerns your route:");
+    text_paragraph(stdout, "", 3, preset->forward_advice);
+}
+
+static void print_once_step(int *steps)
 {
     char path[CONF_PATH_MAX];
 
-    for (int i = 0; s->existing != NULL && i < s->existing->forwards.count; i++) {
-        if (s->existing->forwards.sinks[i]->once == CONF_ONCE_ON)
-            return;
-    }
-    printf("%d. A forward that is retried can reach your route twice. To apply each event once,\n"
-           "   add the library to the route. The steps are in\n"
-           "   %s\n",
-           number, installed_guide("start/exactly-once.md", path));
+    setup_step(steps,
+               "A forward that is retried can reach your route twice. To apply each event once,\n"
+               "   add the library to the route. The steps are in\n"
+               "   %s",
+               installed_guide("start/exactly-once.md", path));
 }
 
 static bool is_running(const struct setup *s)
@@ -278,41 +286,70 @@ static bool is_running(const struct setup *s)
            service_is_running(service_has_systemd() ? "hookonce.target" : "hookonce");
 }
 
-void setup_print_next_steps(const struct setup *s, const struct conf *conf)
+/* Running programs read a changed configuration by themselves, but the web server does not. */
+static bool needs_start(const struct setup *s)
+{
+    if (s->start)
+        return false;
+    if (!s->repeats || s->responder.changed || s->dashboard.changed || s->login != NULL)
+        return true;
+    if (s->root && s->server != NULL && !web_server_has_hookonce(s->server))
+        return true;
+    if (!s->root || s->named) /* whether their programs run is unknown */
+        return s->name != NULL && s->existing == NULL;
+    return !is_running(s) || setup_sockets_are_outdated();
+}
+
+static void print_service_steps(const struct setup *s, const struct conf *conf, int *steps)
 {
     const bool can_start = setup_start_obstacle(s) == NULL;
-    const bool keeps_url =
-        s->rule != NULL || (s->existing != NULL && s->existing->rule != RULE_NONE);
-    const bool only_adds_once = s->existing != NULL && s->once && s->forward == NULL;
-    const bool needs_provider = s->provider != NULL && !only_adds_once;
     char packages[SETUP_PACKAGES_MAX];
-    int number = 1;
 
-    if (s->start && !needs_provider && s->login == NULL && s->forward == NULL && !keeps_url)
-        return;
-    printf("\nNext steps:\n");
     if (setup_lacks_packages(s, packages))
-        printf("%d. Install the missing packages:\n   sudo apt install %s\n", number++, packages);
-    if (!s->start) {
-        printf("%d. %s%s:\n", number++,
-               is_running(s) ? "hookonce is running. Apply any changes" : "Start the services",
-               can_start ? " with sudo hookonce setup --start, or by hand" : "");
+        setup_step(steps, "Install the missing packages:\n   sudo apt install %s", packages);
+    if (needs_start(s) && can_start && is_running(s)) {
+        setup_step(steps,
+                   "hookonce is running. Apply the changes: sudo hookonce setup --yes --start");
+    } else if (needs_start(s)) {
+        setup_step(steps, "%s%s:",
+                   is_running(s) ? "hookonce is running. Apply any changes" : "Start the services",
+                   can_start ? " with sudo hookonce setup --start, or by hand" : "");
         print_start_steps(s, conf);
     }
-    if (s->forward != NULL && !can_start)
-        print_dispatcher_steps(s, conf);
-    number = print_forward_advice(s, number);
-    if (keeps_url) {
-        number = print_kept_url_steps(s, number);
-    } else if (needs_provider) {
-        number = print_endpoint_steps(s, number);
-    } else if (s->forward != NULL) {
-        printf("%d. Check that the provider calls only the endpoint's URL.\n", number++);
-        print_replace_advice("the provider");
+    if (begins_to_forward(s) && !can_start)
+        print_dispatcher_steps(s, conf, steps);
+}
+
+/* An endpoint that exists is known to its provider, so only a change of its forward needs a step.
+ */
+static void print_provider_steps(const struct setup *s, int *steps)
+{
+    const bool has_rule = s->existing != NULL && s->existing->rule != RULE_NONE;
+
+    print_preparations(s, steps);
+    print_forward_advice(s, steps);
+    if (s->rule != NULL || (has_rule && setup_has_new_url(s))) {
+        print_kept_url_steps(s, steps);
+        return;
     }
+    if (s->existing == NULL) {
+        print_endpoint_steps(s, steps);
+    } else if (begins_to_forward(s)) {
+        setup_step(steps, "Check that the provider calls only the endpoint's URL.");
+        print_replace_advice(preset_of(s));
+    }
+    if (begins_to_forward(s) && !s->once)
+        print_once_step(steps);
+}
+
+void setup_print_next_steps(const struct setup *s, const struct conf *conf)
+{
+    int steps = 0;
+
+    print_service_steps(s, conf, &steps);
+    if (s->name != NULL)
+        print_provider_steps(s, &steps);
     if (s->login != NULL)
-        printf("%d. Log in to the dashboard as %s: https://YOUR.SITE%s\n", number++, s->login,
-               setup_dashboard_path(s));
-    if (s->forward != NULL && !s->once && !keeps_url)
-        print_once_step(s, number);
+        setup_step(&steps, "Log in to the dashboard as %s: https://YOUR.SITE%s", s->login,
+                   setup_dashboard_path(s));
 }

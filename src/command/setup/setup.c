@@ -6,6 +6,7 @@
 #include <pwd.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -56,14 +57,40 @@ void setup_kept(const char *format, ...)
     va_end(args);
 }
 
+void setup_found(const struct setup *s, const char *format, ...)
+{
+    va_list args;
+
+    if (s->repeats)
+        return;
+    va_start(args, format);
+    print_marked("exists", format, args);
+    va_end(args);
+}
+
+void setup_step(int *steps, const char *format, ...)
+{
+    va_list args;
+
+    if (*steps == 0)
+        puts("\nNext steps:");
+    printf("%d. ", ++*steps);
+    va_start(args, format);
+    vprintf(format, args);
+    va_end(args);
+    putchar('\n');
+}
+
 /* After su without a dash, the PATH lacks /usr/sbin. */
-enum status setup_run_program(const char *const *argv)
+static enum status run_into(const char *const *argv, int output, int errors)
 {
     char in_sbin[CONF_PATH_MAX];
     pid_t pid = fork();
     int code;
 
     if (pid == 0) {
+        if (dup2(output, STDOUT_FILENO) < 0 || dup2(errors, STDERR_FILENO) < 0)
+            _exit(127);
         execvp(argv[0], (char *const *)argv);
         snprintf(in_sbin, sizeof(in_sbin), "/usr/sbin/%s", argv[0]);
         execv(in_sbin, (char *const *)argv);
@@ -72,6 +99,48 @@ enum status setup_run_program(const char *const *argv)
     return pid > 0 && waitpid(pid, &code, 0) == pid && WIFEXITED(code) && WEXITSTATUS(code) == 0
                ? ST_OK
                : ST_REFUSED;
+}
+
+enum status setup_run_program(const char *const *argv)
+{
+    return run_into(argv, STDOUT_FILENO, STDERR_FILENO);
+}
+
+/* Prints doctor's output without the checks that have passed, and returns their number. */
+static int print_open_checks(FILE *output)
+{
+    char *line = NULL;
+    size_t room = 0;
+    int passed = 0;
+
+    rewind(output);
+    while (getline(&line, &room, output) > 0) {
+        if (strncmp(line, "ok ", strlen("ok ")) == 0)
+            passed++;
+        else
+            fputs(line, stdout);
+    }
+    free(line);
+    return passed;
+}
+
+enum status setup_run_doctor(const struct setup *s)
+{
+    const char *const argv[] = {"/proc/self/exe", "doctor", "--config", s->conf, NULL};
+    FILE *output = s->repeats ? tmpfile() : NULL;
+    enum status status;
+    int passed;
+
+    putchar('\n');
+    fflush(stdout);
+    if (output == NULL)
+        return setup_run_program(argv);
+    status = run_into(argv, fileno(output), fileno(output));
+    passed = print_open_checks(output);
+    fclose(output);
+    if (status == ST_OK)
+        printf("%-7s %-14s %d checks passed\n", "ok", "doctor", passed);
+    return status;
 }
 
 /* The user of a further configuration must not share the keys in that home. */
@@ -95,7 +164,7 @@ enum status setup_user(const struct setup *s)
                                 NULL};
 
     if (getpwnam(s->user) != NULL) {
-        setup_kept("the user %s", s->user);
+        setup_found(s, "the user %s", s->user);
         return ST_OK;
     }
     if (!s->dry && setup_run_program(argv) != ST_OK)

@@ -31,6 +31,7 @@
 
 struct setup {
     bool dry;
+    bool repeats;     /* the configuration exists, so only changes and open steps are printed */
     bool start;       /* also start the services */
     bool root;        /* for the whole host: also creates a user, a role and a database */
     const char *user; /* the user that the programs run as */
@@ -58,11 +59,19 @@ struct setup {
 void setup_created(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
 void setup_changed(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
 void setup_kept(const char *format, ...) PRINTF_LIKE(1, 2);
+/* Like setup_kept, for a part that the options do not name. A repeated setup leaves it out. */
+void setup_found(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Prints a line in the same layout, with another first word. */
 void setup_report(const char *mark, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Prints the beginning of a step that is left to the user, and before the first one a heading.
+ * *steps counts them. */
+void setup_step(int *steps, const char *format, ...) PRINTF_LIKE(2, 3);
 
 /* Runs a program, without a shell. ST_REFUSED: it failed. */
 enum status setup_run_program(const char *const *argv) MUST_CHECK;
+/* Runs hookonce doctor. A repeated setup leaves out the checks that pass. ST_REFUSED: one failed.
+ */
+enum status setup_run_doctor(const struct setup *s) MUST_CHECK;
 
 /* Creates the system user that the programs run as, unless it exists. */
 enum status setup_user(const struct setup *s) MUST_CHECK;
@@ -205,9 +214,9 @@ enum status setup_name_user_in_units(const struct setup *s) MUST_CHECK;
 
 /* Prints how to enable the web server's snippets. */
 void setup_print_enabling(const struct setup *s);
-/* Prints the steps of a usable endpoint that declares a rule. Returns the next step's number. */
-int setup_print_rule_steps(const struct setup *s, const struct conf *conf,
-                           const struct conf_endpoint *e, int number) MUST_CHECK;
+/* Prints the steps of a usable endpoint that declares a rule. steps: as for setup_step. */
+void setup_print_rule_steps(const struct setup *s, const struct conf *conf,
+                            const struct conf_endpoint *e, int *steps);
 /* Prints the remaining steps. conf: from setup_load_conf. */
 void setup_print_next_steps(const struct setup *s, const struct conf *conf);
 

@@ -29,8 +29,8 @@ class DefaultDrain(Forward):
         self.setup()
         self.assertRegex(self.setup("--forward", self.app.url, "--dry-run"), "would create +drain = 20s")
         self.assertEqual(self.drains(), [])
-        for _ in range(2):
-            self.assertIn("The responder sends each forward after its response", self.setup("--forward", self.app.url))
+        self.assertIn("The responder sends each forward after its response", self.setup("--forward", self.app.url))
+        self.assertNotRegex(self.setup("--forward", self.app.url), "drain|Next steps")
         self.assertEqual((self.drains(), os.stat(self.conf).st_mode & 0o777), (["drain = 20s"], 0o600))
         self.deliver(event("evt_1"))
         self.assertEqual(len(self.app.requests), 1)

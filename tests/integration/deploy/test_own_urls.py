@@ -79,7 +79,7 @@ class OwnUrls:
                           "[endpoint shops]\npath = /shops/{tenant}/in\nprovider = github\nsecret = file:%s/state/{tenant}\n" % self.web.dir)
         self.assertRegex(self.web.run("hookonce doctor", 1), "FAILED +route +the web server does not pass /code on")
         self.assertRegex(self.set_up("--endpoint", "odd", "--path", odd), "changed +the list of URLs")
-        self.assertRegex(self.set_up("--provider", "shopify", "--path", "/hookonce/shopify"), "exists +" + self.snippet)
+        self.assertNotIn(self.snippet, self.set_up("--provider", "shopify", "--path", "/hookonce/shopify"))
         self.web.restart()
         self.assertEqual(re.findall(r"(?m)^(\w+) +route ", self.web.run("hookonce doctor", None)), ["ok"] * 5)
         hook.wait_for(lambda: self.web.request("/hookonce/shopify", "-d", "{}")[0] != 404, what="the responder to reload")

@@ -95,7 +95,7 @@ class Setup(hook.Case):
         with open(self.conf) as f:
             before = f.read()
         said = self.setup("--secret", "env:SECRET")
-        self.assertEqual(re.findall(r"(?m)^(created|granted) +(.*)", said), [("granted", "the privileges of the role www-data (db/roles.sql)")])
+        self.assertEqual({line.split()[0] for line in said.splitlines()}, {"exists"})
         with open(self.conf) as f:
             self.assertEqual(f.read(), before)
         self.assertIn("choose a different name with --endpoint", self.setup("--secret", "env:SECRET", "--path", "/webhooks/other", code=2))

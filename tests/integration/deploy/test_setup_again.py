@@ -70,6 +70,13 @@ class Again(hook.Case):
         self.setup(*re.search(r"write (--endpoint) (\w+)", said).groups(), "--forward", BLOG)
         self.assertEqual(self.endpoints(), {"/webhooks/stripe": (hook.SECRET, BLOG)})
 
+    def test_it_prints_only_what_has_changed_and_what_remains(self):
+        said = self.setup("--endpoint", "billing", "--forward", BLOG, "--once")
+        self.assertEqual([line.split()[0] for line in said.splitlines()], ["exists", "changed", "created"], said)
+        said = self.setup("--provider", "github", "--secret", "env:S", "--forward", BLOG)
+        self.assertRegex(said, "(?s)Next steps:\n1. .*At GitHub: .*If GitHub already calls your route.*exactly-once")
+        self.assertNotRegex(said, "exists|plugin")
+
     def test_a_login_in_the_url_is_not_printed(self):
         url = "http://me:hunter2@127.0.0.1:1/"
         self.paste(self.choices("--secret", "env:S", "--forward", url)[1], FORWARD_URL=url)

@@ -56,7 +56,7 @@ class Setup(Server):
         self.assertIn("\nexport HOOKONCE_USER=www-data\n", self.host.run("cat /etc/init.d/hookonce"))
         self.assertEqual({job.split()[0] for _, job in JOB.findall(self.host.run("cat /etc/cron.d/hookonce"))}, {"www-data"})
         self.host.run("sed -i /purge/d /etc/cron.d/hookonce")
-        self.assertRegex(self.set_up("--start --dry-run"), "exists +/etc/cron.d/hookonce")
+        self.assertNotIn("/etc/cron.d/hookonce", self.set_up("--start --dry-run"))
         self.set_up()
         self.assertNotIn("purge", self.host.run("cat /etc/cron.d/hookonce"))
 
@@ -76,7 +76,7 @@ class Setup(Server):
     def test_running_services_need_no_start(self):
         self.assertIn("Start the services", self.set_up())
         self.host.run("install /dev/stdin /etc/init.d/hookonce", text="#!/bin/sh\nexit 0\n")
-        self.assertIn("hookonce is running. Apply any changes with sudo hookonce setup --start", self.set_up())
+        self.assertNotIn("Next steps", self.set_up())
 
     def test_doctor_does_not_ask_for_a_cron_job_that_setup_has_written(self):
         self.set_up()
@@ -153,6 +153,7 @@ class Cron(Server):
     def test_the_line_of_the_manual_page_and_of_setup(self):
         line, = re.findall(r"(?m)^\.Dl (\* .*)", pathlib.Path(hook.ROOT, "src/man/hookonce.1").read_text())
         self.create_account()
+        self.host.run("sed -i /^forward/d /home/me/.hookonce.conf")
         said = self.host.run("runuser -u www-data -- hookonce setup --yes --server none --forward http://127.0.0.1:3000/")
         self.assertIn(" ".join(line.split()), said)
         self.assertEqual(list(self.run_cron("\n".join(re.findall(r"(?m)^   (PATH=.*|\* .*)", said)) + "\n", "www-data").values()), [""])
