@@ -12,6 +12,7 @@
 #define ALERT_NAMES_MAX    ((CONF_ENDPOINTS_MAX + CONF_SINKS_MAX) * (CONF_NAME_MAX + 1))
 #define ALERT_HEADLINE_MAX (ALERT_CODE_MAX + ALERT_SUBJECT_MAX + 2)
 #define ALERT_ERROR_MAX    1024
+#define SNOOZE_NOTE_MAX    1024
 #define SNOOZE_ALL         "all" /* in place of a code */
 
 /* The numbers are stored. */
@@ -50,7 +51,7 @@ struct alert_channel {
 
 struct snooze {
     char code[ALERT_CODE_MAX], subject[ALERT_SUBJECT_MAX]; /* subject "": any */
-    char who[ACTOR_NAME_MAX];
+    char who[ACTOR_NAME_MAX], note[SNOOZE_NOTE_MAX];
     int64_t until;
 };
 
@@ -76,10 +77,12 @@ void alert_state_release(struct alert_state *state);
 /* Appends the document of alerts --json. */
 void alert_state_json(const struct conf *conf, const struct alert_state *state, struct buf *out);
 
-/* Writes "inbox: events overdue" for a snooze. Returns out. */
-const char *alert_headline(const char *code, const char *subject, char out[ALERT_HEADLINE_MAX]);
-/* The same for an alert. One about forwards names their endpoints: "shop: forwards retrying". */
+/* Writes "inbox: events overdue". An alert about forwards names their endpoints: "shop: forwards
+ * retrying". Returns out. */
 const char *alert_title(const struct alert *alert, char out[ALERT_HEADLINE_MAX]);
+/* Writes the title of the alerts that a snooze covers. subject may be NULL. Returns out. */
+const char *snooze_title(const struct conf *conf, const char *code, const char *subject,
+                         char out[ALERT_HEADLINE_MAX]);
 /* Returns the subject to show and to snooze: the alert's name if it has only one. */
 const char *alert_name(const struct alert *alert);
 /* Returns whether snoozes cover the alert's subject, or each of its names. */

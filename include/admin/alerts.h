@@ -23,8 +23,8 @@ enum status alerts_run(const struct conf *conf, const char *conf_error, struct h
 /* Does the same in a detached process, at most about once a minute. */
 void alerts_run_detached(const struct conf *conf);
 
-/* Sends a test alert to every configured channel and requests the heartbeat. ST_REFUSED: see
- * errors. */
+/* Sends a test alert to every configured channel and requests the heartbeat. Keeps the results for
+ * alert_tests.h. ST_REFUSED: see errors. */
 enum status alerts_test(const struct conf *conf, const char *who,
                         struct alert_errors *errors) MUST_CHECK;
 

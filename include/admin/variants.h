@@ -23,6 +23,11 @@ extern const struct view variants_view, variants_brief_view;
 enum status variants_list(struct db *db, const struct view *view,
                           const struct variant_filter *filter, struct db_rows **rows) MUST_CHECK;
 
+/* Lists the conflicts and revisions in every state, newest first. The caller frees the rows. */
+extern const struct view variants_changed_view;
+enum status variants_list_changed(struct db *db, int limit, int offset,
+                                  struct db_rows **rows) MUST_CHECK;
+
 /* Returns no row, or one with these columns. The caller frees it. */
 enum {
     VARIANT_PROVIDER,
@@ -45,8 +50,14 @@ enum status variants_promote(struct db *db, int64_t id, const struct event *even
                              const struct conf_endpoint *endpoint, struct actor *actor,
                              int64_t *count, int64_t *forwards) MUST_CHECK;
 
-/* Resolves the reviews that have no pending variant left, in the open transaction. */
-enum status variants_resolve_reviews(struct db *db) MUST_CHECK;
+/* Dismisses the *count pending variants that one event has in a review. The review stays open if
+ * other events have some too. */
+enum status variants_dismiss(struct db *db, int64_t review, const char *event_id,
+                             struct actor *actor, int64_t *count) MUST_CHECK;
+
+/* Resolves the reviews that have no pending variant left, in the open transaction. note may be
+ * NULL. */
+enum status variants_resolve_reviews(struct db *db, const char *note) MUST_CHECK;
 
 /* A variant, described for people. */
 struct variant_text {

@@ -194,7 +194,7 @@ WITH chosen AS (
                     WHEN 'ignored' THEN $takes_skipped
                     ELSE $is_skip OR state IN (STATE_RETRYING, STATE_DEAD) AND NOT sending END
 ), resolved AS (
-  UPDATE webhook_reviews SET resolved_at = now(), note = 'replayed'
+  UPDATE webhook_reviews SET resolved_at = now(), note = coalesce(nullif(current_setting('hookonce.note', true), ''), 'replayed')
    WHERE provider = 'outbox' AND reason = 'applied_with_error' AND resolved_at IS NULL
      AND (event_id IN (SELECT idempotency_key FROM outbox
                         WHERE id = ANY (ARRAY(SELECT id FROM chosen WHERE state = 'processed')))) IS TRUE

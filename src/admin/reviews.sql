@@ -26,17 +26,26 @@ SELECT provider = 'outbox' AND reason = 'applied_with_error', forward.ids, forwa
         WHERE idempotency_key = webhook_reviews.event_id AND redacted IS NOT TRUE FOR UPDATE) AS forward ON true
  WHERE id = $id AND resolved_at IS NULL
 
+-- name: reviews_own_event
+-- A part: the event of a review that is about an event. An open review of variants may cover several events, and its
+-- own may have been decided, so it is named after its oldest pending variant.
+coalesce((SELECT v.event_id FROM webhook_variants AS v
+           WHERE webhook_reviews.reason = 'variant' AND webhook_reviews.resolved_at IS NULL
+             AND v.review_id = webhook_reviews.id AND :variant_undecided
+           ORDER BY v.id LIMIT 1),
+         webhook_reviews.event_id)
+
 -- name: reviews_source
 -- A column: the event that a review is about, or null. The review of a message has the message's id as its event_id.
 CASE provider WHEN 'sink' THEN NULL
               WHEN 'outbox' THEN (SELECT source_event_id FROM outbox
                                    WHERE idempotency_key = webhook_reviews.event_id
                                       OR outbox.id = substring(webhook_reviews.event_id FROM '^outbox:([0-9]{1,18})$')::bigint LIMIT 1)
-              ELSE CASE WHEN reason NOT IN ('reconcile_incomplete', 'restore_gap') THEN event_id END END
+              ELSE CASE WHEN reason NOT IN ('reconcile_incomplete', 'restore_gap') THEN :reviews_own_event END END
 
 -- name: reviews_event
 -- A column for people: the event that a review is about. Only a message that no event has caused is named by its key.
-CASE WHEN provider <> 'outbox' THEN event_id ELSE coalesce(
+CASE WHEN provider <> 'outbox' THEN :reviews_own_event ELSE coalesce(
 -- include: reviews_source
 , 'message ' || event_id) END
 

@@ -34,12 +34,25 @@ SELECT count(*) FROM receipt
 (reason = 'variant' AND resolved_at IS NULL
  AND NOT EXISTS (SELECT FROM webhook_variants AS v WHERE v.review_id = r.id AND :variant_undecided))
 
--- name: variants_resolve_reviews
--- Resolves those reviews. The lock waits for requests that are adding a variant, so that the UPDATE sees it.
-DO $$ BEGIN
-  PERFORM FROM webhook_reviews AS r WHERE :variant_review_settled FOR UPDATE;
-  UPDATE webhook_reviews AS r SET resolved_at = now(), note = 'no variant is pending' WHERE :variant_review_settled;
-END $$
+-- name: variants_lock_settled
+-- Waits for requests that are adding a variant to those reviews, so that the next statement sees it.
+SELECT FROM webhook_reviews AS r WHERE :variant_review_settled FOR UPDATE
+
+-- name: variants_resolve_settled
+-- Resolves those reviews. $note may be null.
+UPDATE webhook_reviews AS r SET resolved_at = now(), note = coalesce($note, 'no variant is pending')
+ WHERE :variant_review_settled
+
+-- name: variants_dismiss
+-- Takes the pending variants of the event $event_id out of the review $review, and returns their number.
+-- The lock makes dismissals take turns, so that the last one sees that the review is settled.
+WITH dismissed AS (
+  UPDATE webhook_variants AS v SET review_id = NULL
+   WHERE v.review_id = (SELECT r.id FROM webhook_reviews AS r WHERE r.id = $review AND r.resolved_at IS NULL FOR UPDATE)
+     AND v.event_id = $event_id AND :variant_undecided
+  RETURNING 1
+)
+SELECT count(*) FROM dismissed
 
 -- name: variant_differences
 -- A part: the paths at which the payloads of the receipt i and the variant v differ, with both values as JSON text.
@@ -75,3 +88,9 @@ END $$
   FROM webhook_variants AS v
  WHERE :endpoint_filter AND ($all OR :variant_pending)
  ORDER BY id LIMIT $limit OFFSET $offset
+
+-- name: variants_changed_from
+-- The FROM clause of the list of all variants with other content than their events, newest first.
+  FROM webhook_variants AS v
+ WHERE v.kind <> 'retry'
+ ORDER BY v.id DESC LIMIT $limit OFFSET $offset

@@ -21,7 +21,7 @@ static enum status skip_check(struct command *c)
         chosen = chosen || c->value[i] != NULL;
     if (!chosen)
         return cmd_fail(ST_USAGE, "skip needs event ids or a filter option");
-    if (c->value[NOTE] == NULL || c->value[NOTE][0] == '\0')
+    if (c->value[NOTE] == NULL)
         return cmd_fail(ST_USAGE, "skip needs --note TEXT: the reason, for the audit log");
     return change_events_check_states(c, "ignored");
 }

@@ -57,6 +57,8 @@ enum status action_pause(struct page *p, const struct action *action,
 
 /* In action_review.c. action_review_subject retries, skips or resumes what the review is about. */
 enum status action_review(struct page *p, const struct action *action, const char *id) MUST_CHECK;
+/* Dismisses the review's variants of the event in the form's field "event". */
+enum status action_dismiss(struct page *p, const struct action *action, const char *id) MUST_CHECK;
 enum status action_replay(struct page *p, const struct action *action, const char *id) MUST_CHECK;
 enum status action_review_subject(struct page *p, const struct action *action,
                                   const char *id) MUST_CHECK;
@@ -84,7 +86,7 @@ enum status action_resume(struct page *p, const struct action *action,
                           const char *endpoint) MUST_CHECK;
 enum status action_variant(struct page *p, const struct action *action, const char *id) MUST_CHECK;
 enum status action_selftest(struct page *p, const struct action *action,
-                            const char *url) MUST_CHECK;
+                            const char *value) MUST_CHECK;
 enum status action_test_alert(struct page *p, const struct action *action,
                               const char *value) MUST_CHECK;
 enum status action_migrate(struct page *p, const struct action *action,

@@ -1,7 +1,9 @@
 /* Open alerts, snoozes and channels. Needs no database. */
 #include "admin/alert_state.h"
+#include "admin/alert_tests.h"
 #include "common/clock.h"
 #include "html.h"
+#include "outage.h"
 #include "routes.h"
 #include "snooze.h"
 #include "ui.h"
@@ -76,13 +78,13 @@ static void add_alerts(struct page *p, const struct alert_state *state)
 
 static void add_snooze(struct page *p, const struct snooze *s)
 {
-    const char *code = strcmp(s->code, SNOOZE_ALL) == 0 ? "all alerts" : s->code;
     char title[ALERT_HEADLINE_MAX], age[TEXT_AGE_MAX];
 
-    ui_row(&p->html, TONE_PLAIN, "Snoozed", alert_headline(code, s->subject, title));
+    ui_row(&p->html, TONE_PLAIN, "Snoozed", snooze_title(p->conf, s->code, s->subject, title));
     buf_format(&p->html, "<small>Ends in %s · by ", text_age(s->until - clock_wall(), age));
     html_text(&p->html, s->who);
     buf_text(&p->html, "</small>");
+    html_element(&p->html, "small", s->note[0] != '\0' ? s->note : NULL);
     if (p->changes) {
         ui_row_actions(&p->html);
         page_form(p, "");
@@ -104,30 +106,64 @@ static void add_snoozes(struct page *p, const struct alert_state *state)
     ui_card_end(&p->html);
 }
 
-/* URLs and commands may contain secrets, so only addresses are shown. */
-static void add_channel(struct buf *out, const struct conf_channel *conf,
-                        const struct alert_channel *c)
+static void add_test(struct page *p, const struct alert_test *test)
+{
+    switch (alert_test_result(p->conf, test)) {
+    case TEST_NONE:
+        break;
+    case TEST_RUNNING:
+        add_age(&p->html, "The test began", test->began_at, ", and has no result yet");
+        ui_row_actions(&p->html);
+        page_link_button(p, "alerts?from", "test", "Refresh");
+        break;
+    case TEST_INTERRUPTED:
+        add_age(&p->html, "The test began", test->began_at, ", and was interrupted");
+        break;
+    case TEST_FAILED:
+        add_age(&p->html, "The test failed", test->ended_at, ":");
+        html_element(&p->html, "small", test->error);
+        break;
+    case TEST_SENT:
+        add_age(&p->html, "The test alert was sent", test->ended_at, "");
+        break;
+    }
+}
+
+/* A failed test counts until an alert gets through. URLs and commands may contain secrets, so only
+ * addresses are shown. */
+static void add_channel(struct page *p, const struct conf_channel *conf,
+                        const struct alert_channel *c, const struct alert_test *test)
 {
     const char *title = conf->type == CHANNEL_EMAIL ? conf->target.text : conf->name;
+    const enum alert_test_result result = alert_test_result(p->conf, test);
+    struct buf *out = &p->html;
 
-    if (c->failing_since != 0) {
+    if (result == TEST_RUNNING)
+        ui_row(out, TONE_INFO, "Testing", title);
+    else if (c->failing_since != 0 || (result == TEST_FAILED && test->ended_at >= c->sent_at))
         ui_row(out, TONE_BAD, "Failing", title);
+    else if (c->sent_at != 0 || result == TEST_SENT)
+        ui_row(out, TONE_GOOD, "Working", title);
+    else
+        ui_row(out, TONE_PLAIN, "Idle", title);
+    if (c->failing_since != 0) {
         html_element(out, "small", c->error);
         add_age(out, "Last attempt", c->failed_at, "");
     } else if (c->sent_at != 0) {
-        ui_row(out, TONE_GOOD, "Working", title);
         add_age(out, "Last sent", c->sent_at, "");
-    } else {
-        ui_row(out, TONE_PLAIN, "Idle", title);
     }
+    add_test(p, test);
     ui_row_end(out);
 }
 
 static void add_channels(struct page *p, const struct alert_state *state)
 {
+    struct alert_tests tests;
+
+    alert_tests_load(p->conf, &tests);
     ui_card(&p->html, "Channels");
     for (int i = 0; i < p->conf->alerts.count; i++)
-        add_channel(&p->html, &p->conf->alerts.channels[i], &state->channels[i]);
+        add_channel(p, &p->conf->alerts.channels[i], &state->channels[i], &tests.of[i]);
     if (p->changes) {
         buf_text(&p->html, "<div class=\"actions\">");
         if (p->conf->alerts.configured > 0)
@@ -162,10 +198,14 @@ enum status alerts_page(struct page *p)
     if (p->conf == NULL)
         return ST_CONF;
     page_begin(p, NULL, "Alerts", 0);
+    if (page_value(p, "tested") != NULL)
+        ui_notice(&p->html, TONE_INFO, "Each channel below shows the result of its test.");
     if (p->conf->alerts.wrong != NULL)
         ui_notice(&p->html, TONE_BAD, p->conf->alerts.wrong);
     if (page_has_alerts(p))
         add_state(p);
+    if (p->db == NULL)
+        outage_card(p);
     if (p->conf->alerts.configured > 0)
         return ST_OK;
     ui_card(&p->html, page_has_alerts(p) ? "Only cron's mail reports problems"

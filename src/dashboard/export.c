@@ -160,5 +160,5 @@ enum status export_page(struct page *p)
 
 enum status export_payloads_page(struct page *p)
 {
-    return p->db == NULL ? ST_DB_DOWN : export_fields(p, &p->form, true);
+    return export_fields(p, &p->form, true);
 }

@@ -83,6 +83,10 @@ void page_begin(struct page *p, const char *title, const char *heading, int seco
             &p->html, TONE_INFO,
             "This database is a read-only standby and may lag behind. Actions and payload views are "
             "written to the audit log, so they need the dashboard of the primary.");
+    if (p->who != NULL && p->conf != NULL && !p->is_operator && seconds == 0)
+        buf_text(&p->html,
+                 "<p class=\"soft\">Your login is read-only, so no page has buttons that "
+                 "change something. <a href=\"./setup\">Setup</a> says how to get them.</p>\n");
     html_name(&p->html, "h1", heading);
     buf_text(&p->html, "\n");
 }
@@ -215,7 +219,8 @@ void page_noted_button(struct page *p, const char *action, const char *opener,
     buf_text(&p->html, "…</summary><div class=\"panel\">");
     html_element(&p->html, "small", consequence);
     buf_text(&p->html, "<label>Reason, for the audit log"
-                       "<input name=\"note\" required maxlength=\"500\"></label>\n");
+                       "<input name=\"note\" required pattern=\".*\\S.*\" "
+                       "title=\"A reason, not only spaces\" maxlength=\"500\"></label>\n");
     page_button(p, action, label, false);
     buf_text(&p->html, "</div></details>");
 }

@@ -55,6 +55,7 @@ struct page {
     const char *config; /* the configuration's file; "": the environment */
     const char *wrong;  /* why there is no configuration, or no database */
     char sqlstate[6];   /* of the failure to connect */
+    bool unverified;    /* that failure, as db_unverified tells */
 };
 
 /* The words for what is sent. A site that only forwards is not told of sinks and the outbox. */

@@ -99,6 +99,9 @@ static const struct buttons {
     [CHOICES_VARIANTS] = {NULL, NULL, "resolve", "Dismiss",
                           "Closes the review without applying its pending variants. They may "
                           "belong to several events of this type."},
+    [CHOICES_OWN_VARIANTS] =
+        {NULL, NULL, "dismiss", "Dismiss",
+         "This event's pending variants are not applied. Those of other events stay pending."},
     [CHOICES_RESUME] = {"retry-review", "Resume", NULL, NULL, NULL},
 };
 

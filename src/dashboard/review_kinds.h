@@ -6,12 +6,13 @@
 #include "page.h"
 
 enum review_choices {
-    CHOICES_RESOLVE,  /* the work is done elsewhere, such as at the provider */
-    CHOICES_EVENT,    /* retry or skip a dead-lettered event */
-    CHOICES_MESSAGE,  /* retry or skip a message or forward */
-    CHOICES_REPLAY,   /* replay a forward, or accept it as applied */
-    CHOICES_VARIANTS, /* dismiss the variants; each is applied on its event's page */
-    CHOICES_RESUME    /* resume a sink */
+    CHOICES_RESOLVE,      /* the work is done elsewhere, such as at the provider */
+    CHOICES_EVENT,        /* retry or skip a dead-lettered event */
+    CHOICES_MESSAGE,      /* retry or skip a message or forward */
+    CHOICES_REPLAY,       /* replay a forward, or accept it as applied */
+    CHOICES_VARIANTS,     /* dismiss the variants; each is applied on its event's page */
+    CHOICES_OWN_VARIANTS, /* in place of those on an event's page: dismiss only its variants */
+    CHOICES_RESUME        /* resume a sink */
 };
 
 struct review_kind {

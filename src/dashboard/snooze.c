@@ -77,15 +77,21 @@ static void report_change(struct page *p, enum status status, const struct snooz
     }
 }
 
-enum status action_snooze(struct page *p, const struct action *action, const char *code)
+enum status action_snooze(struct page *p, const struct action *action, const char *value UNUSED)
 {
+    const char *code = fields_get(&p->form, "code");
     struct snooze_change change = {.code = code, .subject = fields_get(&p->form, "subject")};
+    char title[ALERT_HEADLINE_MAX];
     struct actor actor;
 
-    if (!page_has_alerts(p)) {
-        action_report(p, false, "No alert channel is configured.");
+    if (!page_has_alerts(p) || code == NULL) {
+        page_begin(p, NULL, "Nothing was changed", 0);
+        action_report(p, false,
+                      code == NULL ? "The form names no alert."
+                                   : "No alert channel is configured.");
         return ST_OK;
     }
+    page_begin(p, NULL, snooze_title(p->conf, code, change.subject, title), 0);
     action_actor(p, action, code, &actor);
     if (change.subject != NULL)
         actor_append(&actor, NULL, change.subject);

@@ -111,9 +111,14 @@ static bool row_has_state(const struct view *view, const struct db_rows *rows, i
     return state >= 0 && text_has_word(states, db_value(rows, row, state));
 }
 
+int table_shown(const struct db_rows *rows)
+{
+    return db_rows_count(rows) < TABLE_PAGE_ROWS ? db_rows_count(rows) : TABLE_PAGE_ROWS;
+}
+
 bool table_has_state(const struct view *view, const struct db_rows *rows, const char *states)
 {
-    for (int row = 0; row < db_rows_count(rows); row++) {
+    for (int row = 0; row < table_shown(rows); row++) {
         if (row_has_state(view, rows, row, states))
             return true;
     }
@@ -236,11 +241,11 @@ static void add_checkbox(struct page *p, const char *id, bool open, bool require
     buf_text(&p->html, required ? "\" required>" : "\">");
 }
 
-/* id: the column that the checkboxes send; -1: there are none. */
-static void add_rows(struct page *p, const struct view *view, const struct db_rows *rows, int id,
-                     const char *states)
+/* Adds the first count rows. id: the column that the checkboxes send; -1: there are none. */
+static void add_rows(struct page *p, const struct view *view, const struct db_rows *rows, int count,
+                     int id, const char *states)
 {
-    for (int row = 0; row < db_rows_count(rows); row++) {
+    for (int row = 0; row < count; row++) {
         buf_text(&p->html, "<tr>");
         if (id >= 0)
             add_checkbox(p, db_value(rows, row, id),
@@ -321,7 +326,7 @@ void table_next(struct page *p, const struct db_rows *rows, int limit)
     const char *const values[][2] = {{"page", page}};
 
     snprintf(page, sizeof(page), "%d", table_page(p) + 1);
-    if (db_rows_count(rows) == limit)
+    if (db_rows_count(rows) > limit)
         table_link(p, "Next page", values, 1);
 }
 
@@ -330,22 +335,35 @@ int table_offset(const struct page *p)
     return TABLE_PAGE_ROWS * (table_page(p) - 1);
 }
 
+static void add_table(struct page *p, const char *caption, const struct view *view,
+                      const struct db_rows *rows, int count, int id, const char *states)
+{
+    if (count == 0) {
+        ui_empty(&p->html, view->none);
+        return;
+    }
+    add_head(p, caption, view, id >= 0);
+    add_rows(p, view, rows, count, id, states);
+    html_table_end(&p->html);
+}
+
 void table_checklist(struct page *p, const char *caption, const struct view *view,
                      const struct db_rows *rows, const char *column, const char *states)
 {
     const bool checkboxes = states == NULL || table_has_state(view, rows, states);
 
-    if (db_rows_count(rows) == 0) {
-        ui_empty(&p->html, view->none);
-        return;
-    }
-    add_head(p, caption, view, checkboxes);
-    add_rows(p, view, rows, checkboxes ? table_column(view, column) : -1, states);
-    html_table_end(&p->html);
+    add_table(p, caption, view, rows, table_shown(rows),
+              checkboxes ? table_column(view, column) : -1, states);
 }
 
 void table_list(struct page *p, const char *caption, const struct view *view,
                 const struct db_rows *rows)
 {
-    table_checklist(p, caption, view, rows, "", "");
+    add_table(p, caption, view, rows, table_shown(rows), -1, NULL);
+}
+
+void table_whole(struct page *p, const char *caption, const struct view *view,
+                 const struct db_rows *rows)
+{
+    add_table(p, caption, view, rows, db_rows_count(rows), -1, NULL);
 }

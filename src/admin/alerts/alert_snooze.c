@@ -23,11 +23,9 @@ struct snooze_file {
 };
 
 static const struct record_field snooze_fields[] = {
-    {RECORD_TEXT(snooze, code)},
-    {RECORD_TEXT(snooze, subject)},
-    {RECORD_TEXT(snooze, who)},
-    {RECORD_TIME(snooze, until)},
-    {0},
+    {RECORD_TEXT(snooze, code)},  {RECORD_TEXT(snooze, subject)},
+    {RECORD_TEXT(snooze, who)},   {RECORD_TEXT(snooze, note), .optional = true},
+    {RECORD_TIME(snooze, until)}, {0},
 };
 static const struct record_field entry_fields[] = {
     {RECORD_TEXT(audit_entry, who)},
@@ -155,6 +153,8 @@ static enum status apply_change(struct snooze_file *file, struct snooze_change *
     copy_text(wanted.code, sizeof(wanted.code), change->code);
     copy_text(wanted.subject, sizeof(wanted.subject), change->subject);
     copy_text(wanted.who, sizeof(wanted.who), actor->name);
+    if (change->seconds > 0)
+        copy_text(wanted.note, sizeof(wanted.note), actor->note);
     for (int i = 0; i < file->snoozes.count; i++) {
         if (strcmp(all[i].code, wanted.code) == 0 && strcmp(all[i].subject, wanted.subject) == 0)
             slot = &all[i];

@@ -78,6 +78,11 @@ static void move_bits(struct alert *a, const int *origin, int count)
     a->notified = notified;
 }
 
+uint32_t alert_channel_id(const struct conf_channel *channel)
+{
+    return (uint32_t)(digest_quick(channel->target.written.text) + channel->type);
+}
+
 /* Channels may have been added, removed or reordered since the last run. */
 static void match_channels(const struct conf_alerts *conf, const struct alert_list *list,
                            struct alert_state *state)
@@ -86,8 +91,7 @@ static void match_channels(const struct conf_alerts *conf, const struct alert_li
     int origin[CONF_CHANNELS_MAX] = {0};
 
     for (int i = 0; i < conf->count; i++) {
-        state->channels[i].id = (uint32_t)(digest_quick(conf->channels[i].target.written.text) +
-                                           conf->channels[i].type);
+        state->channels[i].id = alert_channel_id(&conf->channels[i]);
         origin[i] = -1;
         for (int n = 0; n < list->count && n < CONF_CHANNELS_MAX; n++) {
             if (stored[n].id == state->channels[i].id) {

@@ -9,6 +9,9 @@
 #define SNOOZES_LOCK "snoozes.lock"
 #define ALL_CHANNELS ((1 << CONF_CHANNELS_MAX) - 1)
 
+/* Returns a digest of a channel's settings, by which the files know it in any position. */
+uint32_t alert_channel_id(const struct conf_channel *channel);
+
 /* Saves all but the snoozes. The caller holds ALERTS_LOCK. */
 enum status alert_state_save(const struct conf *conf, struct alert_state *state) MUST_CHECK;
 

@@ -122,7 +122,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_MESSAGES_RETRYING] =
         {"messages_retrying", "unsent", "outbox", REMEDY_OUTBOX_RETRY,
          "fix the receiver; hookonce retries by itself, or you can retry now", .label = "retrying",
-         .check_label = "unsent"},
+         .check_label = "unsent", .browser_advice = "fix the receiver; hookonce retries by itself"},
     [FINDING_MESSAGES_DEAD] = {"messages_dead", "unsent", "outbox", REMEDY_OUTBOX_RETRY,
                                "fix the receiver, then retry the dead letters",
                                .label = "dead-lettered", .check_label = "unsent"},

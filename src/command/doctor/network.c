@@ -5,6 +5,7 @@
 #include "command/send/reach.h"
 #include "command/send/server_errors.h"
 #include "command/send/signer.h"
+#include "common/audience.h"
 #include "common/clock.h"
 #include "common/jsonobject.h"
 #include "common/url.h"
@@ -19,7 +20,13 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SINK_MAX_MS = 30000, SINK_RESPONSE_MAX = 4096 };
+enum { SINK_RESPONSE_MAX = 4096 };
+
+/* The longest wait for a sink. The dashboard must have the result before its request ends. */
+static int sink_max_ms(void)
+{
+    return audience_get() == AUDIENCE_BROWSER ? 5000 : 30000;
+}
 
 static const char *receiver_of(const struct conf_sink *sink)
 {
@@ -36,7 +43,7 @@ static void report_unreachable(struct doctor *d, const struct conf_sink *sink,
                                  : ": check that the receiver runs, then url and the firewall");
     if (response->untrusted)
         sink_advice_append(sink, SINK_UNTRUSTED, error, sizeof(error));
-    else if (response->timed_out && sink->timeout_ms <= SINK_MAX_MS)
+    else if (response->timed_out && sink->timeout_ms <= sink_max_ms())
         sink_advice_append(sink, SINK_TIMED_OUT, error, sizeof(error));
     doctor_report(d, DOCTOR_FAILED, sink->name, "the %s cannot be reached: %s", receiver_of(sink),
                   error);
@@ -49,8 +56,8 @@ static void check_sink(struct doctor *d, struct web *web, const struct conf_sink
     const struct web_call call = {.url = probe->url.data,
                                   .headers = probe->headers.data,
                                   .connect_only = probe->connect_only,
-                                  .timeout_ms = sink->timeout_ms < SINK_MAX_MS ? sink->timeout_ms
-                                                                               : SINK_MAX_MS,
+                                  .timeout_ms = sink->timeout_ms < sink_max_ms() ? sink->timeout_ms
+                                                                                 : sink_max_ms(),
                                   .response_max = SINK_RESPONSE_MAX,
                                   .authorities = sink->authorities};
     const char *failing = findings_failing(&d->health.findings, sink->name);

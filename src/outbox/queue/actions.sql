@@ -115,12 +115,13 @@ INSERT INTO hookonce_unsettled SELECT hookonce_queue_finish($ids::bigint[], $sin
 -- with: queue_action
 -- Precedes a retry or a skip: resolves the messages' reviews, and lets their own destinations be tried again if those are
 -- gone or throttled. A skip that names no sink ends only a stop that the message has caused.
+-- The reviews get the operator's note, which admin/audit.c has set, or else $note.
 -- IS TRUE makes PostgreSQL use a hash, where a join could compare every message with every review.
 WITH changed AS (
   SELECT id, coalesce(idempotency_key, 'outbox:' || id) AS key, sink, source_endpoint, published_at, delivered_to, skipped_sinks
     FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
 ), resolved AS (
-  UPDATE webhook_reviews SET resolved_at = now(), note = $note
+  UPDATE webhook_reviews SET resolved_at = now(), note = coalesce(nullif(current_setting('hookonce.note', true), ''), $note)
    WHERE provider = 'outbox' AND resolved_at IS NULL AND ($sink::text IS NULL OR endpoint IN ($sink, ''))
      AND reason <> 'applied_with_error' -- only a replay applies such a forward again
      AND (event_id IN (SELECT key FROM changed)) IS TRUE

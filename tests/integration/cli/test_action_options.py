@@ -56,7 +56,7 @@ ACTIONS = {
                                                    "sink": ("crm", but(MESSAGES, "elsewhere"))}),
     "outbox pause": ("crm", {"sink crm"}, {}),
     "outbox resume": ("late", {"sink late"}, {}),
-    "review resolve": ("9001 --note x", {"review 9001"}, {}),
+    "review resolve": ("9001 --note x", {"review 9001"}, {"event": ("twice", set())}),
     "review replay": ("9001", {"review 9001", "delivered"}, {}),
     "variants apply": ("1 --yes --force", {"variant", "ledger"}, {"force": ("", {"variant", "ledger"})}),
     "reconcile": ("books", {"missed-old", "missed-new", "missed-failure", "ledger"},

@@ -62,9 +62,9 @@ class Decisions(ActionCase):
     def open_reasons(self):
         return {row[0] for row in self.db.sql("SELECT reason FROM webhook_reviews WHERE resolved_at IS NULL")}
 
-    def press(self, label, page):
+    def press(self, label, page, **more):
         fields, = [fields for text, fields in Forms(self.ask(page).body.decode()).buttons if text == label]
-        said = " ".join(self.do(note="decided", **fields).texts)
+        said = " ".join(self.do(note="decided", **fields, **more).texts)
         self.assertNotRegex(said, COMMAND_LINE)
         return said
 
@@ -135,7 +135,7 @@ class Decisions(ActionCase):
         """Two events share one review, which stays open for the other."""
         self.assertIn("evt_again", self.page("reviews?reason=variant").texts)
         self.assertRegex(self.press("Show values", "event?id=evt_again"), "door: 5 -> 6")
-        self.assertIn("processed", self.press("Apply variant", "event?id=evt_again"))
+        self.assertIn("processed", self.press("Apply variant", "event?id=evt_again", yes="1"))
         self.assertEqual(self.db.count("opened", "door = 6"), 1)
         self.assertEqual(self.db.sql("SELECT who, note FROM hookonce_actions WHERE command LIKE 'variants%'"), [("anna", "decided")])
         self.assertNotRegex(" ".join(self.page("event?id=evt_again").texts), "Apply variant|Open reviews")

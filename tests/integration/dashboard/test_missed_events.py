@@ -118,6 +118,28 @@ class Backfill(Case):
         self.assertEqual(self.received(), ["evt_1"])
 
 
+class Fetch(Case):
+    def respond(self, request):
+        """The account's webhook has been corrected by now."""
+        if not request.path.startswith("/v2/core/event_destinations"):
+            return super().respond(request)
+        webhook = {"id": "we_1", "type": "webhook_endpoint", "status": "enabled", "enabled_events": ["*"], "event_payload": "snapshot",
+                   "events_from": ["@self"], "updated": "2020-01-01T00:00:00Z", "webhook_endpoint": {"url": "https://hooks.example" + hook.PATH}}
+        return 200, {}, json.dumps({"data": [webhook], "next_page_url": None}).encode()
+
+    def test_the_button_of_a_finding_recovers_a_misrouted_event(self):
+        self.pay()
+        self.age("1 hour", "webhook_inbox", "received_at", "processed_at")
+        self.pay(404, path="/stripe")
+        form = dict(Forms(self.ask("endpoint?name=billing").body.decode()).buttons)["Fetch missed events"]
+        self.do(403, who="viewer", **form)
+        self.assertEqual(self.server.requests, [])
+        page = self.do(**form)
+        self.assertEqual(("Finished" in page.texts, COMMAND_LINE.findall(" ".join(page.texts))), (True, []), page.texts)
+        self.assertEqual(self.db.sql("SELECT event_id, outcome FROM webhook_inbox ORDER BY 1"), [("evt_1", "processed"), ("evt_2", "processed")])
+        self.assertEqual((self.db.count("ledger_entries"), [(who, command.split()[0]) for who, command, _ in self.audit_log()]), (2, [("anna", "reconcile")]))
+
+
 class Ignored(Case):
     def skipped(self):
         return [event for event, in self.db.sql("SELECT event_id FROM webhook_inbox WHERE last_error = 'given up: by phone' ORDER BY 1")]
