@@ -44,6 +44,9 @@ struct preset {
     const char *setup; /* steps at the provider, without a final full stop */
     const char *note;  /* a limit or caveat that no key expresses; may be NULL */
     const char *yours; /* the "yours = KEY = VALUE" lines, which the user completes; or NULL */
+    /* The paragraphs of all "details" lines. Only hookonce providers NAME prints them, whereas
+     * setup prints the note too. Ends with NULL. */
+    const char *const *details;
     /* What the user of a forward must do before going live, because hookonce cannot keep what the
      * provider and the route had agreed. A few whole sentences, which must be safe to follow
      * literally. Most providers need none: NULL. */

@@ -236,6 +236,33 @@ static void print_related(const struct provider *p)
     print_text("", endpoint(p)->related);
 }
 
+/* Prints a label, and a paragraph for each text. texts ends with NULL. */
+static void print_texts(const char *label, const char *const *texts)
+{
+    for (int i = 0; texts[i] != NULL; i++)
+        print_text(i == 0 ? label : "", texts[i]);
+}
+
+/* Appends a place as the keys id and type take it. */
+static void write_place(const struct scheme_place *place, struct buf *out)
+{
+    if (place->types != NULL)
+        buf_format(out, "for %s use ", place->types);
+    buf_text(out, place->where);
+}
+
+static void print_places(const char *label, const struct scheme_place *places)
+{
+    SCOPED(buf) text = BUF(TEXT_MAX);
+
+    for (int i = 0; i < SCHEME_PLACES && places[i].where != NULL; i++) {
+        if (i > 0)
+            buf_text(&text, "; otherwise ");
+        write_place(&places[i], &text);
+    }
+    print_text(label, buf_failed(&text) ? NULL : text.data);
+}
+
 static void print_one(const struct provider *p)
 {
     SCOPED(buf) section = BUF(TEXT_MAX), defaults = BUF(TEXT_MAX);
@@ -248,16 +275,18 @@ static void print_one(const struct provider *p)
     print_text("Expects:", p->expects.data);
     describe_defaults(endpoint(p), &defaults);
     print_text("Defaults:", buf_failed(&defaults) ? NULL : defaults.data);
+    print_places("Event id:", scheme_shown(p)->id);
+    print_places("Type:", scheme_shown(p)->type);
     print_text("Recurring:", endpoint(p)->recurring);
     print_event_time(p);
     print_text("Order:", p->preset->order);
     print_related(p);
     print_text("Note:", p->preset->note);
+    print_texts("Details:", p->preset->details);
     print_text("Forwarding:", p->preset->forward_advice);
     print_unsigned_parts(p);
     print_text("Signature:", evidence_texts[p->preset->evidence]);
-    for (int i = 0; p->preset->sources[i] != NULL; i++)
-        print_text(i == 0 ? "Source:" : "", p->preset->sources[i]);
+    print_texts("Source:", p->preset->sources);
 }
 
 /* Adds a text, and releases it. */
@@ -276,9 +305,7 @@ static void add_places(struct jsonbuild to, const char *name, const struct schem
 
     buf_init(&rule, TEXT_MAX);
     for (int i = 0; i < SCHEME_PLACES && of[i].where != NULL; i++) {
-        if (of[i].types != NULL)
-            buf_format(&rule, "for %s use ", of[i].types);
-        buf_text(&rule, of[i].where);
+        write_place(&of[i], &rule);
         add_buffer(list, NULL, &rule);
     }
 }
@@ -316,17 +343,21 @@ static void add_retries(struct jsonbuild to, const struct conf_endpoint *e)
     add_seconds(to, "duplicate_window", e->duplicate_window);
 }
 
+static void add_texts(struct jsonbuild to, const char *name, const char *const *texts)
+{
+    struct jsonbuild list = jsonbuild_array(to, name);
+
+    for (int i = 0; texts[i] != NULL; i++)
+        jsonbuild_text(list, NULL, texts[i]);
+}
+
 static void add_evidence(struct jsonbuild to, const struct preset *preset)
 {
-    struct jsonbuild sources;
-
     jsonbuild_bool(to, "payments", preset->payments);
     jsonbuild_text(to, "evidence", preset_evidence_name(preset->evidence));
     jsonbuild_text(to, "source", preset->sources[0]);
     jsonbuild_text(to, "event_time_source", preset->time_source);
-    sources = jsonbuild_array(to, "sources");
-    for (int i = 0; preset->sources[i] != NULL; i++)
-        jsonbuild_text(sources, NULL, preset->sources[i]);
+    add_texts(to, "sources", preset->sources);
 }
 
 static void add_provider(struct jsonbuild all, const struct provider *p)
@@ -346,6 +377,7 @@ static void add_provider(struct jsonbuild all, const struct provider *p)
     jsonbuild_text(to, "wants", p->expects.data);
     jsonbuild_text(to, "setup", p->preset->setup);
     jsonbuild_text(to, "note", p->preset->note);
+    add_texts(to, "details", p->preset->details);
     jsonbuild_text(to, "order", p->preset->order);
     jsonbuild_text(to, "related", endpoint(p)->related);
     jsonbuild_text(to, "forward_advice", p->preset->forward_advice);
@@ -488,10 +520,10 @@ const struct cmd cmd_providers = {
     .args = "[NAME]",
     .summary = "list supported providers, or show how to set one up",
     .text = "With NAME, prints a configuration section, the setup steps at the provider, the\n"
-            "response it expects, its retries, the defaults that follow from them, which\n"
-            "events are related, what its signature does not cover, and what the signature\n"
-            "was checked against. The name hmac prints a commented template for any other\n"
-            "provider.",
+            "response it expects, its retries, the defaults that follow from them, where\n"
+            "an event's id and type come from, which events are related, what its signature\n"
+            "does not cover, and what the signature was checked against. The name hmac\n"
+            "prints a commented template for any other provider.",
     .needs = CMD_JSON,
     .check = providers_check,
     .run = providers_list,

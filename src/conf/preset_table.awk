@@ -22,7 +22,7 @@ function end_line(    at, key, value) {
         if (key in row)
             fail(key " is given twice")
         row[key] = value
-    } else if (key == "source")
+    } else if (key == "source" || key == "details")
         row[key] = row[key] quoted(value) ", "
     else if (key == "yours")
         row[key] = row[key] value "\n"
@@ -72,6 +72,7 @@ function end_file(    name) {
     print "     .payments = " (row["payments"] == "on") ","
     print "     .evidence = EVIDENCE_" toupper(row["evidence"]) ","
     print "     .sources = (const char *const[]){" row["source"] "NULL},"
+    print "     .details = (const char *const[]){" row["details"] "NULL},"
     print "     .time_source = " quoted(row["time_source"]) ","
     print "     .object_time = " quoted(row["object_time"]) ","
     print "     .setup = " quoted(row["setup"]) ", .note = " quoted(row["note"]) ","

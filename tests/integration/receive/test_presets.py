@@ -172,6 +172,13 @@ class Commands(hook.Case):
         for row in rows[0], rows[-1]:
             self.assertIn("\n\n%s\n" % row["section"], run("providers", row["provider"])[1])
 
+    def test_where_the_id_and_type_come_from_and_the_details(self):
+        text = " ".join(run("providers", "ghost")[1].split())
+        self.assertIn("Event id: for site.changed post.tag.* page.tag.* webhook use delivery; otherwise digest Type: body:event; otherwise is:webhook", text)
+        row, = json.loads(run("providers", "cloudevents", "--json")[1])
+        self.assertEqual(len(row["details"]), 3)
+        self.assertIn("Details: " + " ".join(row["details"]), " ".join(run("providers", "cloudevents")[1].split()))
+
     def test_no_default_tolerance_is_below_five_minutes(self):
         """A clock that is a little off must not reject every event."""
         rows, tolerances = json.loads(run("providers", "--json")[1]), {}
