@@ -50,9 +50,11 @@ void describe_backfill_exclusions(const struct backfill *backfill, struct descri
 /* conf may be NULL. */
 void describe_resume(struct db *db, const struct conf *conf, const char *endpoint,
                      struct description *d);
-/* For a list of events: names the paused forwards if it asks for the state paused, which their
- * events do not have. Sets only the notes. */
-void describe_list(struct db *db, const struct events_filter *filter, struct description *d);
+/* For a list or an export of events: points out likely mistakes in the filter. If that asks for the
+ * state paused, also names the paused forwards, whose events do not have it. Sets only the notes.
+ */
+void describe_list(struct db *db, const struct events_filter *filter, bool found_none,
+                   struct description *d);
 void describe_review_replay(struct db *db, int64_t review, struct description *d);
 /* row: from variants_get. */
 void describe_variant(const struct db_rows *row, int64_t id, struct description *d);

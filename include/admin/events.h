@@ -3,6 +3,7 @@
 #define HOOKONCE_ADMIN_EVENTS_H
 
 #include "admin/audit.h"
+#include "admin/events_filter.h"
 #include "admin/selection.h"
 #include "admin/states.h"
 #include "admin/view.h"
@@ -12,39 +13,6 @@
 #define RECEIPT_STATES                                                                             \
     STATE_PENDING ", " STATE_RUNNING ", " STATE_RETRYING ", " STATE_DEAD                           \
                   ", processed, ignored, paused"
-
-#define EVENTS_SECOND   INT64_C(1000000) /* times here are microseconds since 1970 */
-#define EVENTS_TIME_MAX 64
-
-/* NULL and 0 match everything. */
-struct events_filter {
-    const char *endpoint;
-    const char *type;     /* may contain *: "invoice.*" */
-    const char *state;    /* one or more of RECEIPT_STATES, separated by spaces */
-    const char *cause;    /* a cause's name, or part of the error */
-    bool failed;          /* has failed at some time (event_failures.h); actions ignore it */
-    const char *ids;      /* separated by newlines; "" matches nothing */
-    bool ids_piped;       /* they are a query's result, not an operator's choice */
-    int64_t since, until; /* of received_at; until is exclusive */
-    const char *until_id; /* a cursor: also the events at until whose id is smaller */
-};
-
-/* Returns the values of the set "filters" of sql_parts.sql, which point into filter and period.
- * period has EVENTS_PERIOD_MAX bytes; gcc 11 warns wrongly if the declaration says so. */
-enum { EVENTS_PERIOD_MAX = 2 * EVENTS_TIME_MAX + 4 };
-struct filters_values events_bind(const struct events_filter *filter, char *period);
-/* The same with a period that lives until the end of the enclosing block. */
-#define EVENTS_FILTERS(...) events_bind(__VA_ARGS__, (char[EVENTS_PERIOD_MAX]){0})
-
-/* Reads a time in any format that PostgreSQL accepts; ST_DB_SQL for any other text. A time without
- * a zone is read as UTC. */
-enum status events_parse_time(struct db *db, const char *text, int64_t *time) MUST_CHECK;
-/* Likewise, but applies no zone: writes the date and the clock's time, as "2026-12-01 17:05:00" or
- * "2026-12-01", and sets whether the text names a zone. */
-enum status events_parse_clock(struct db *db, const char *text, char clock[EVENTS_TIME_MAX],
-                               bool *has_zone) MUST_CHECK;
-/* Writes a time in UTC, or "" for 0. Returns out. */
-const char *events_format_time(int64_t time, char out[EVENTS_TIME_MAX]);
 
 /* The rows of hookonce list, and those of the dashboard, which pages with a cursor. */
 extern const struct view events_view, events_cursor_view;
@@ -88,8 +56,9 @@ struct events_change {
 
     /* Results of events_select. events_change_release must follow. */
     struct selection selection;
-    int64_t excluded; /* ignored events that the livemode and account filters keep out */
-    int64_t receipts; /* selected events whose receipt changes, not only their forwards */
+    struct db_rows *found; /* owns filter.found */
+    int64_t excluded;      /* ignored events that the livemode and account filters keep out */
+    int64_t receipts;      /* selected events whose receipt changes, not only their forwards */
     struct {
         int64_t count;
         const char *ids, *replay_ids; /* arrays; NULL: none */

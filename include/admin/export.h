@@ -33,7 +33,6 @@ int export_columns_count(bool payloads);
 
 struct export_query {
     struct events_filter filter;
-    const char *word; /* only events that a search for it finds; may be NULL */
     bool payloads;
 };
 

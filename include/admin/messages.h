@@ -20,9 +20,10 @@
 
 /* A member that is NULL or 0 does not restrict. */
 struct message_filter {
-    const char *ids;  /* separated by newlines */
-    bool ids_piped;   /* as in struct events_filter */
-    const char *type; /* may contain * */
+    const char *ids;      /* separated by newlines */
+    bool ids_piped;       /* as in struct events_filter */
+    const char *endpoint; /* of the message's event; covers its tenants */
+    const char *type;     /* as in struct events_filter */
     /* Of MESSAGE_STATES, separated by spaces. NULL: unsent messages; for a retry, failed ones. */
     const char *states;
     const char *cause;     /* a cause's name, or part of the error */

@@ -1,18 +1,16 @@
-/* moment.h: points in time as people type them, in the local time zone. Owns nothing. */
+/* moment.h: points in time as people type them, for every option of the CLI and every field of the
+ * dashboard. A text is read correctly or refused, and never taken for something near it. Owns
+ * nothing. */
 #ifndef HOOKONCE_MOMENT_H
 #define HOOKONCE_MOMENT_H
 
 #include "common/compiler.h"
-#include <stdbool.h>
 #include <stdint.h>
 
-/* Examples for messages. */
-#define MOMENT_EXAMPLES "2h, 1d 4h, yesterday, 17:05, 2026-12-01 or '2026-12-01 17:05'"
-
-/* Reads text into seconds since 1970: an age (2h, "2 hours ago"); today, yesterday or a date, with
- * or without a time; or a time alone, which means its last occurrence. A zone may follow: Z or
- * +01:00. The result is at least 1, because callers take 0 for no time. Returns false for anything
- * else, and for a local time that its day has twice. */
-bool moment_read(const char *text, int64_t now, int64_t *seconds) MUST_CHECK;
+/* Reads an age (2h, "2 hours ago"), or a day, a time of day or both, with an optional zone; the
+ * section "Times" of hookonce(1) has the forms. now is in seconds since 1970, and *time in
+ * microseconds. *time is at least one second, because callers take 0 for no time.
+ * Returns NULL, or what is wrong, in words that follow the name of the option or field. */
+const char *moment_parse(const char *text, int64_t now, int64_t *time) MUST_CHECK;
 
 #endif

@@ -1,7 +1,7 @@
 -- The list of events, for hookonce list and the dashboard: one page of those that match the filters, newest first.
 --
 -- An event's state depends on its receipt and on all its forwards, so no index has it, and it costs a look-up for each
--- event. The list therefore begins with candidates: receipts among which the whole page is certain to be. There are six
+-- event. The list therefore begins with candidates: receipts among which the whole page is certain to be. There are seven
 -- strategies. plan_page in events.c chooses one with the probes further down, and narrows the filters' period for it.
 --
 --   Strategy                 Used if                                               Candidates
@@ -9,6 +9,7 @@
 --   candidates_by_queue      the filters ask for a cause, or unfinished events     all unfinished work
 --   candidates_by_attempts   they ask for failing events, and there are few        attempted forwards, unprocessed receipts
 --   candidates_by_failures   they ask for events that have failed at some time     the receipts with a recorded failure
+--   candidates_by_search     they have a word to search for                        the receipts that the search has found
 --   candidates_by_outcome    they ask for finished events                          the receipts that no forward rules out
 --   candidates_of_both       they ask for finished and unfinished events           those by outcome and those by queue
 --
@@ -39,7 +40,7 @@ WITH candidates AS (
 -- name: events_with
 -- with: events_paged
 :candidates
--- 2. Apply the filters that need only the receipt: endpoint, type, ids and period. Sort before step 3, so that its
+-- 2. Apply the filters that do not depend on the state. Sort before step 3, so that its
 -- look-ups end when the page is full.
 , newest_first AS (
     SELECT * FROM candidates WHERE :event_scope ORDER BY received_at DESC OFFSET 0
@@ -70,21 +71,25 @@ WITH candidates AS (
 -- with: filters
 -- The condition of step 3: the event e matches the filters for state, cause and failures. An unfinished event has the
 -- causes of its receipt and of all its unsent forwards. CASE keeps PostgreSQL from finding those by the indexes of
--- unfinished work, which would read all of that work for each event.
-(($states::text IS NULL OR e.state = ANY (string_to_array($states, ' ')))
+-- unfinished work, which would read all of that work for each event. With $forward, only that forward counts.
+(($states::text IS NULL
+  OR CASE WHEN $forward::text IS NULL THEN e.state
+          ELSE (SELECT state FROM hookonce_forwards
+                 WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id) AND :is_wanted_forward LIMIT 1)
+     END = ANY (string_to_array($states, ' ')))
  AND ($cause::text IS NULL OR e.processed_at IS NULL AND (
         SELECT true FROM webhook_inbox
          WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id)
-           AND CASE WHEN processed_at IS NULL THEN :receipt_cause_filter END
+           AND CASE WHEN processed_at IS NULL AND $forward IS NULL THEN :receipt_cause_filter END
         UNION ALL
         SELECT true FROM hookonce_forwards
          WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id)
-           AND CASE WHEN finished_at IS NULL THEN :message_cause_filter END
+           AND CASE WHEN finished_at IS NULL AND :is_wanted_forward THEN :message_cause_filter END
         LIMIT 1) IS TRUE)
  AND :failure_filter)
 
 
--- The other strategies. candidates_by_queue has the longest step 1, and the next two join it part of the way.
+-- The other strategies. candidates_by_queue has the longest step 1, and the next three join it part of the way.
 
 -- name: candidates_by_queue
 -- with: filters
@@ -141,6 +146,14 @@ WITH forwards AS (
 -- Take the keys from the tables that record failures, and go on with step 1e.
 WITH found AS (
     SELECT * FROM :failed_event_keys AS failed WHERE :endpoint_filter
+)
+-- include: events_fetch_candidates
+
+-- name: candidates_by_search
+-- with: filters
+-- Take the keys from the search, and go on with step 1e.
+WITH found (provider, endpoint, event_id) AS (
+    SELECT split_part(key, ' ', 1), split_part(key, ' ', 2), substring(key FROM '^[^ ]* [^ ]* (.*)') FROM unnest($found::text[]) AS key
 )
 -- include: events_fetch_candidates
 

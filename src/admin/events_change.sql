@@ -1,7 +1,7 @@
 -- The statements of events_change.c.
 
 -- import: admin/sql_parts.sql
--- set: listed filters $rules $overrules $rows
+-- set: listed filters $rules $overrules $rows $failed
 -- set: change listed $extra_kind
 -- set: change_selection change $origins
 -- set: change_confirmed change $keys $note
@@ -13,13 +13,19 @@
  OR (endpoint || ' ' || event_id IN (SELECT unnest((SELECT $rows::text[])))) IS TRUE
  OR ('* ' || event_id IN (SELECT unnest((SELECT $rows::text[])))) IS TRUE)
 
+-- name: action_scope
+-- with: listed
+-- A part: this row of webhook_inbox passes every filter but those for state and cause, which depend on the action.
+(:event_scope AND :among_rows
+ AND (NOT $failed OR (SELECT :event_has_failed FROM (SELECT provider, endpoint, event_id, received_at, :receipt_state AS state) AS e)))
+
 -- name: receipt_qualifies
 -- with: change
--- A part: the action applies to this row of webhook_inbox. Failed receipts always qualify. $extra_kind names a further
--- kind:
+-- A part: the action applies to this row of webhook_inbox. With $forward, no receipt qualifies. Otherwise failed
+-- ones always do, and $extra_kind names a further kind:
 --   'finished'  processed or ignored receipts that still have their payload; skipped ones only if named by id
 --   'held'      receipts that a pause holds
-(:event_scope AND :among_rows
+(:action_scope AND $forward IS NULL
  AND ($states::text IS NULL OR :receipt_state = ANY (string_to_array($states, ' ')))
  AND :finished_filter
  AND ($cause::text IS NULL OR (processed_at IS NULL OR $states = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
@@ -51,7 +57,7 @@ SELECT :event_key, event_id FROM webhook_inbox
 
 -- name: events_select_to_skip
 -- with: change_selection
--- A skip also covers failed requests. These have no receipt, so they match neither a state nor a cause.
+-- A skip also covers failed requests. These have no receipt, so they match no filter that needs one.
 -- An event without a handler has an ignored receipt, but is listed as ignored only if no forward is delivered or unsent.
 :events_select
    AND CASE WHEN $states = 'ignored'
@@ -62,6 +68,7 @@ SELECT :event_key, event_id FROM webhook_inbox
 UNION ALL
 SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_failures AS f) AS failures
  WHERE :endpoint_filter AND :type_filter AND :period_filter AND $states IS NULL AND $cause IS NULL
+   AND $forward IS NULL AND $found IS NULL AND $conditions IS NULL
    AND ($ids IS NULL OR event_id = ANY (string_to_array($ids, E'\n'))) AND :among_rows
 
 -- name: forward_delayed
@@ -76,8 +83,10 @@ SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_f
 -- the delivered ones among them (ids, number), and the number of superseded forwards that were left out.
 -- With $takes_pending, also returns the untried forwards of the events of which nothing has failed; null if there are none.
 WITH matching AS NOT MATERIALIZED (
-  SELECT provider, endpoint, event_id, processed_at IS NULL AS unprocessed, :receipt_state AS receipt_state
-    FROM webhook_inbox WHERE :event_scope AND :among_rows
+  -- With $forward, an event consists of that forward alone, so its receipt counts as finished.
+  SELECT provider, endpoint, event_id, processed_at IS NULL AND $forward IS NULL AS unprocessed,
+         CASE WHEN $forward IS NULL THEN :receipt_state ELSE 'ignored' END AS receipt_state
+    FROM webhook_inbox WHERE :action_scope
 ), candidates AS (
   -- The join starts from the receipts if ids are given or delivered forwards are wanted. Otherwise it starts from
   -- the unsent forwards, which are few.
@@ -91,6 +100,7 @@ WITH matching AS NOT MATERIALIZED (
             SELECT * FROM matching
              WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id) OFFSET 0) AS w
            WHERE NOT $takes_delivered AND $ids IS NULL AND finished_at IS NULL) AS forwards
+   WHERE :is_wanted_forward
 ), with_event_state AS (
   SELECT *, bool_or(unprocessed OR finished_at IS NULL) OVER event AS unfinished,
          bool_or(state IN (STATE_RETRYING, STATE_DEAD)) OVER event AS failed, key IN (SELECT unnest((SELECT $keys::text[]))) AS qualifies,

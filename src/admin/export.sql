@@ -1,49 +1,23 @@
--- The cursor of export.c and its optional parts. The filters are limited to one period. $anywhere and $delimited are
--- the patterns of the word to search for, if it is an e-mail address.
+-- The cursor of export.c and its optional parts. The filters are limited to one period.
 
 -- import: admin/sql_parts.sql
--- set: export filters $word $anywhere $delimited
 
--- chosen: with_search select_columns word_filter failure_hint join_payloads
+-- chosen: select_columns failure_hint join_payloads
 
 -- name: export_cursor
--- with: export
+-- with: filters
 -- The steps are those of events.sql, for a whole period. OFFSET 0 sorts the receipts before anything is looked up for
 -- them, so that no payload is sorted.
 DECLARE hookonce_export NO SCROLL CURSOR FOR
 :candidates
-:with_search
 :select_columns
   FROM (SELECT e.*
-          FROM (SELECT * FROM candidates WHERE :event_scope AND :word_filter AND :failure_hint
+          FROM (SELECT * FROM candidates WHERE :event_scope AND :failure_hint
                  ORDER BY received_at, event_id, endpoint, provider OFFSET 0) AS w,
                LATERAL :event_of_receipt AS e
          WHERE :events_matching) AS e
        :join_payloads
  ORDER BY received_at, event_id, endpoint, provider
-
--- name: export_search
--- with: export
--- Defines "keys": the period's events whose id begins with the word, or that contain it. To avoid comparing every
--- id, it first looks into the primary key for any id with that prefix, as step 2 of search.sql does.
-, search AS NOT MATERIALIZED (
-  SELECT $word::text AS word, $anywhere::text AS anywhere, $delimited::text AS delimited, NULL::int AS most,
-         $period::tstzrange AS times, false AS whole_index
-), :search_hits, keys AS MATERIALIZED (
-  SELECT provider, endpoint, event_id FROM webhook_inbox
-   WHERE starts_with(event_id, $word) AND :period_filter
-     AND EXISTS (SELECT FROM :stored_endpoints AS p, :search_prefixes AS prefixes, LATERAL (
-                   SELECT event_id AS next FROM webhook_inbox
-                    WHERE (provider, endpoint) = (p.provider, p.endpoint) AND event_id >= prefix
-                    ORDER BY event_id LIMIT 9) AS near
-                  WHERE starts_with(lower(next), lower($word)))
-  UNION ALL
-  SELECT k.* FROM hits, unnest(providers, endpoints, ids) AS k
-)
-
--- name: export_word_filter
--- The event is among those keys. EXISTS lets PostgreSQL skip a period that has none.
-(EXISTS (TABLE keys) AND (:event_key IN (SELECT unnest((SELECT ARRAY(SELECT :event_key FROM keys))))) IS TRUE)
 
 -- name: export_payloads
 CROSS JOIN LATERAL (SELECT payload, raw_body FROM webhook_inbox

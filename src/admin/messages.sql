@@ -11,6 +11,7 @@
 -- such time, and goes by its creation.
 -- The conditions on published_at follow from the states, and let PostgreSQL use a partial index.
 (($ids IS NULL OR key = ANY (string_to_array($ids, E'\n')))
+ AND ($endpoint::text IS NULL OR starts_with(source_endpoint || '/', $endpoint || '/'))
  AND :type_filter
  AND state = ANY (string_to_array(coalesce($states, $default_states), ' '))
  AND (published_at IS NULL OR string_to_array($states, ' ') && ARRAY[STATE_DELIVERED, 'ignored', 'skipped'])

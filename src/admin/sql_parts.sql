@@ -255,8 +255,9 @@ left(md5(:message_error_source), 8)
 
 
 -- Filters of events and messages. A null one matches everything. $states are separated by spaces, and $ids by newlines.
--- $period is a tstzrange, and $until_id the event id of a page's cursor.
--- set: filters $endpoint $type $states $ids $period $cause $until_id
+-- $period is a tstzrange, and $until_id the event id of a page's cursor. $found is an array of the keys that a search has
+-- found. $conditions has a line "PLACE PATTERN" for each condition on the request.
+-- set: filters $endpoint $type $states $ids $period $cause $until_id $forward $found $conditions
 
 -- name: under_endpoint
 -- with: filters
@@ -269,9 +270,45 @@ left(md5(:message_error_source), 8)
 
 -- name: type_filter
 -- with: filters
--- In $type, * stands for any text.
-($type::text IS NULL
- OR event_type LIKE replace(replace(replace(replace($type, '\', '\\'), '%', '\%'), '_', '\_'), '*', '%'))
+-- $type has patterns that are separated by commas, and in which * stands for any text. The whole text is a pattern too,
+-- because a type may have a comma.
+($type::text IS NULL OR event_type LIKE ANY (regexp_split_to_array(btrim(:type_pattern), ' *, *') || :type_pattern))
+
+-- name: type_pattern
+-- with: filters
+replace(replace(replace(replace($type, '\', '\\'), '%', '\%'), '_', '\_'), '*', '%')
+
+-- name: is_wanted_forward
+-- with: filters
+-- This row of hookonce_forwards belongs to $forward, which is NAME or NAME/TENANT, or no forward is named.
+($forward::text IS NULL OR $forward IN (sink, sink || '/' || nullif(split_part(endpoint, '/', 2), '')))
+
+-- name: forward_filter
+-- with: filters
+-- The event has such a forward.
+($forward::text IS NULL
+ OR (SELECT true FROM (SELECT provider, endpoint, event_id) AS wanted (its_provider, its_endpoint, its_id), hookonce_forwards
+      WHERE (provider, endpoint, event_id) = (its_provider, its_endpoint, its_id) AND :is_wanted_forward LIMIT 1) IS TRUE)
+
+-- name: when_filter
+-- with: filters
+-- The event's request meets $conditions. This is the rule of hookonce_forward for a forward's "when", and test_one_filter.py
+-- compares the two. Without conditions, PostgreSQL drops the subquery before it checks privileges, so the monitoring role can
+-- still list events.
+($conditions::text IS NULL
+ OR (SELECT NOT EXISTS (
+            SELECT FROM jsonb_each((
+                   SELECT jsonb_object_agg(place, patterns)
+                     FROM (SELECT split_part(line, ' ', 1), jsonb_agg(substr(line, strpos(line, ' ') + 1))
+                             FROM unnest(string_to_array($conditions, E'\n')) AS line GROUP BY 1) AS given (place, patterns)
+                   )) AS c (place, patterns)
+             WHERE NOT CASE WHEN starts_with(c.place, 'body:')
+                            THEN hookonce_matches(stored.payload #>> hookonce_steps(substr(c.place, 6)), c.patterns)
+                                 OR EXISTS (SELECT FROM hookonce_values(stored.payload, hookonce_steps(substr(c.place, 6))) AS v (value)
+                                             WHERE hookonce_matches(v.value, c.patterns))
+                            ELSE hookonce_matches(hookonce_place(c.place, stored.payload, stored.request), c.patterns) END)
+       FROM (SELECT provider, endpoint, event_id) AS wanted, webhook_inbox AS stored
+      WHERE (stored.provider, stored.endpoint, stored.event_id) = (wanted.provider, wanted.endpoint, wanted.event_id)) IS TRUE)
 
 -- name: period_filter
 -- with: filters
@@ -294,7 +331,7 @@ left(md5(:message_error_source), 8)
 
 -- name: event_scope
 -- with: filters
--- All filters but state and cause, for a receipt or its event. With a cursor, the period ends one
+-- All filters but state, cause and failures, for a receipt or its event. With a cursor, the period ends one
 -- microsecond after the cursor's time, and the events at that time must have a smaller id.
 (:endpoint_filter
  AND ($ids::text IS NULL
@@ -303,6 +340,9 @@ left(md5(:message_error_source), 8)
          AND endpoint = ANY (ARRAY(SELECT endpoint FROM :stored_endpoints AS e)))
  AND :type_filter
  AND :period_filter
+ AND ($found::text IS NULL OR (:event_key IN (SELECT unnest((SELECT $found::text[])))) IS TRUE)
+ AND :forward_filter
+ AND :when_filter
  AND ($until_id::text IS NULL OR event_id < $until_id OR received_at < (SELECT upper($period::tstzrange) - interval '1 microsecond')))
 
 -- name: finished_filter

@@ -20,7 +20,7 @@ SELECT concat_ws(' ', snapshot, pg_last_wal_replay_lsn(), pg_postmaster_start_ti
 -- with: filters
 -- Computes a checksum for each second that has watched receipts, and for each range of 32 message ids that has deliveries;
 -- a range is named by its negative number. Returns the new checksums, and the seconds of the events under those that
--- differ from the $previous ones.
+-- differ from the $previous ones, with the first and the last of those seconds.
 WITH watched (bucket, key) AS (
   SELECT floor(date_part('epoch', received_at))::bigint, concat(:event_key, :receipt_state, attempts, last_error)
     FROM webhook_inbox WHERE processed_at IS NULL AND :event_scope
@@ -36,7 +36,7 @@ WITH watched (bucket, key) AS (
     FROM (SELECT entry FROM (TABLE sums UNION ALL SELECT unnest($previous::text[])) AS old_and_new
            GROUP BY entry HAVING count(*) = 1) AS entries
 )
-SELECT ARRAY(TABLE sums), array_agg(second)
+SELECT ARRAY(TABLE sums), array_agg(second), min(second), max(second)
   FROM (SELECT bucket FROM changed WHERE bucket >= 0
         UNION
         SELECT floor(date_part('epoch', received_at))::bigint

@@ -32,6 +32,13 @@ static bool option_is_logged(const struct cmd_option *o, int place)
     return place < CMD_OPTIONS_MAX ? strcmp(o->name, "note") != 0 : o->kind == CMD_MOMENT;
 }
 
+static void append_option(struct command *c, const struct cmd_option *o, const char *value)
+{
+    for (int i = 0; o->repeatable && i < c->repeated.count - 1; i++)
+        actor_append(&c->actor, o->name, c->repeated.of[i]);
+    actor_append(&c->actor, o->name, o->arg != NULL ? value : NULL);
+}
+
 struct actor *cmd_actor(struct command *c, const char *note)
 {
     const struct cmd_option *options[CMD_ALL];
@@ -43,7 +50,7 @@ struct actor *cmd_actor(struct command *c, const char *note)
     cmd_options(c->cmd, options);
     for (int i = 0; i < CMD_ALL; i++) {
         if (c->value[i] != NULL && option_is_logged(options[i], i))
-            actor_append(&c->actor, options[i]->name, options[i]->arg != NULL ? c->value[i] : NULL);
+            append_option(c, options[i], c->value[i]);
     }
     name_person(c->actor.name);
     c->actor.note = note;

@@ -1,6 +1,7 @@
 #include "cli/as_user.h"
 
 #include "cli/cmd.h"
+#include "cli/named_files.h"
 #include "common/user.h"
 #include "conf/conf.h"
 
@@ -86,6 +87,6 @@ void as_user_again(void)
         return;
     }
     fflush(stdout);
-    if (user_become(name))
+    if (named_files_hand_over(name) && user_become(name))
         execv("/proc/self/exe", arguments);
 }

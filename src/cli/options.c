@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 /* The common options. A command's CMD_ flags decide which ones it has. In struct command, their
  * values follow those of the command's own options. */
@@ -159,6 +158,22 @@ static enum status read_words(struct command *c, const struct cmd_option *o, con
     return ST_OK;
 }
 
+static enum status read_moment(struct command *c, const struct cmd_option *o, const char *text,
+                               int64_t *seconds)
+{
+    int64_t time;
+    const char *wrong = moment_parse(text, clock_wall(), &time);
+
+    if (wrong != NULL)
+        return cmd_fail(ST_USAGE, "--%s %s", cmd_option_name(o), wrong);
+    *seconds = time / EVENTS_SECOND;
+    if (o == &common[SINCE].option)
+        c->since_us = time;
+    if (o == &common[UNTIL].option)
+        c->until_us = time;
+    return ST_OK;
+}
+
 /* Reads an option's text, or the default, by the option's kind. */
 static enum status read_value(struct command *c, const struct cmd_option *o, const char **value,
                               int64_t *number)
@@ -175,12 +190,8 @@ static enum status read_value(struct command *c, const struct cmd_option *o, con
         *value = text;
         return read_words(c, o, value);
     }
-    if (o->kind == CMD_MOMENT && !moment_read(text, clock_wall(), number))
-        return cmd_fail(
-            ST_USAGE,
-            "%s needs a time such as " MOMENT_EXAMPLES "; beyond " CONF_TIME_LIMIT
-            " ago, give a date; if the clock showed it twice, add an offset such as +01:00",
-            option);
+    if (o->kind == CMD_MOMENT)
+        return read_moment(c, o, text, number);
     if (o->kind == CMD_NUMBER)
         status = cmd_number(text, option, o->low, o->high, &read);
     else if ((o->kind == CMD_TIME || o->kind == CMD_SECONDS) && !conf_time(text, &read))
@@ -190,34 +201,22 @@ static enum status read_value(struct command *c, const struct cmd_option *o, con
             option);
     if (o->kind == CMD_SECONDS)
         read = read <= 1000 ? 1 : (read + 999) / 1000;
-    if (o->kind != CMD_MOMENT)
-        *number = read;
+    *number = read;
     return status;
-}
-
-static void write_moment(int64_t seconds, char out[32])
-{
-    time_t time = (time_t)seconds;
-    struct tm tm;
-
-    out[0] = '\0';
-    if (seconds != 0 && gmtime_r(&time, &tm) != NULL)
-        strftime(out, 32, "%Y-%m-%d %H:%M:%SZ", &tm);
 }
 
 /* Sets the period from --since and --until. */
 static enum status read_period(struct command *c, const char *since, const char *until)
 {
     const int64_t *number = c->number + CMD_OPTIONS_MAX;
-    char from[32], to[32];
+    char from[EVENTS_TIME_MAX], to[EVENTS_TIME_MAX];
 
     c->since = number[SINCE];
     c->until = number[UNTIL];
-    write_moment(c->since, from);
-    write_moment(c->until, to);
-    snprintf(c->period_text, sizeof(c->period_text), "[%s,%s)", from, to);
+    snprintf(c->period_text, sizeof(c->period_text), "[%s,%s)",
+             events_format_time(c->since_us, from), events_format_time(c->until_us, to));
     c->period = c->since != 0 || c->until != 0 ? c->period_text : NULL;
-    if (since != NULL && until != NULL && c->until < c->since)
+    if (since != NULL && until != NULL && c->until_us < c->since_us)
         return cmd_fail(ST_USAGE, "--until %s is before --since %s", until, since);
     return ST_OK;
 }

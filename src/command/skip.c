@@ -3,11 +3,7 @@
 #include "change_events.h"
 
 static const struct cmd_option options[] = {
-    [ENDPOINT] = {"endpoint", "NAME", "only this endpoint"},
-    [TYPE] = {"type", "TYPE", "only this event type; may contain *: 'invoice.*'"},
-    [STATE] = {"state", "STATE", "only these states (default: retrying, dead-lettered)", CMD_WORD,
-               .words = STATE_RETRYING ", " STATE_DEAD ", paused, ignored"},
-    [CAUSE] = {"cause", "CAUSE", CAUSE_HELP},
+    FILTER_OPTIONS_FOR(STATE_RETRYING ", " STATE_DEAD ", paused, ignored", ACTION_STATE_HELP),
     [NOTE] = {"note", "TEXT", "the reason, for the audit log (required)", .harmless = true},
     [HANDLER_ONLY] = {"handler-only", NULL, "leave the events' forwards unchanged"},
     {0},
@@ -15,15 +11,14 @@ static const struct cmd_option options[] = {
 
 static enum status skip_check(struct command *c)
 {
-    bool chosen = c->count > 0 || c->period != NULL;
+    const struct events_filter filter = filter_options_read(c);
 
-    for (int i = 0; i < NOTE; i++)
-        chosen = chosen || c->value[i] != NULL;
-    if (!chosen)
+    TRY(change_events_check(c, "ignored"));
+    if (c->count == 0 && events_filter_is_empty(&filter))
         return cmd_fail(ST_USAGE, "skip needs event ids or a filter option");
     if (c->value[NOTE] == NULL)
         return cmd_fail(ST_USAGE, "skip needs --note TEXT: the reason, for the audit log");
-    return change_events_check_states(c, "ignored");
+    return ST_OK;
 }
 
 static enum status skip(struct command *c)

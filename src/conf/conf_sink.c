@@ -1,6 +1,7 @@
 /* The keys of sinks and of forwarding, and the filters that select what a sink receives. */
 #include "common/audience.h"
 #include "common/text.h"
+#include "conf/condition.h"
 #include "conf/near_miss.h"
 #include "conf_keys.h"
 
@@ -351,7 +352,8 @@ const struct conf_key conf_sink_keys[] = {
      .own_section = true, .check = check_command, .job = JOB_SEND, .help = "exec: run by /bin/sh"},
     {CONF_SINK, "timeout", CONF_TIME, IN_SINK(timeout_ms), "15s", 100, 3600000,
      .wrong = "must be a duration from 100ms to 1h", .job = JOB_SEND,
-     .help = "time limit for one attempt (forward to a URL: 60s)"},
+     .help = "time limit for one attempt",
+     .default_text = "60s for a forward to a URL, otherwise 15s"},
     {CONF_SINK, "concurrency", CONF_NUMBER, IN_SINK(concurrency), NULL, 1, CONF_CONCURRENCY_MAX,
      .words = default_concurrency, .show = show_concurrency, .job = JOB_SEND,
      .wrong = "must be auto, or a number from 1 to 256",
@@ -414,8 +416,6 @@ bool conf_sink_takes(const struct conf_sink *sink, const char *aggregate_type,
            type_matches(&sink->aggregate_types, aggregate_type) && !text_has_word(had, sink->name);
 }
 
-enum { CONDITION_MAX = 1024, PLACE_HEADER_MAX = 63 };
-
 static const char *set_forward(struct conf_target *t, const char *value)
 {
     struct conf_forwards *all = &t->endpoint->forwards;
@@ -440,41 +440,14 @@ static void show_forward(const struct conf_target *t, struct buf *out)
                    has_credentials(all->written[i].text) ? CONF_MASK : all->written[i].text);
 }
 
-static bool is_of_kind(const char *place, const char *kind)
-{
-    return strncmp(place, kind, strlen(kind)) == 0 && place[strlen(kind)] != '\0';
-}
-
-/* Copies the first word of a value, and returns whether it is body:PATH, query:NAME or header:NAME.
- * A header name is normalized as in a receipt's request context. */
-static bool read_place(const char *value, char place[SCHEME_PLACE_MAX])
-{
-    size_t len = strcspn(value, " \t");
-
-    snprintf(place, SCHEME_PLACE_MAX, "%.*s", (int)len, value);
-    if (!is_of_kind(place, "header:"))
-        return len < SCHEME_PLACE_MAX &&
-               (is_of_kind(place, "body:") || is_of_kind(place, "query:"));
-    for (char *c = place; *c != '\0'; c++)
-        *c = *c == '_' ? '-' : (char)tolower((unsigned char)*c);
-    return conf_plain_name(place + strlen("header:"), PLACE_HEADER_MAX);
-}
-
 static const char *set_when(struct conf_target *t, const char *value)
 {
     struct conf_conditions *all = &t->sink->when;
-    const char *pattern = value + strcspn(value, " \t"), *star, *wrong;
     char place[SCHEME_PLACE_MAX];
+    const char *pattern, *wrong = condition_read(value, place, &pattern);
 
-    pattern += strspn(pattern, " \t");
-    star = strchr(pattern, '*');
-    if (!read_place(value, place) || *pattern == '\0' || strlen(pattern) > CONDITION_MAX)
-        return "must be body:PATH, header:NAME or query:NAME, a space and a value, such as "
-               "body:ref refs/heads/main";
-    if (conf_quote_len(pattern) > 0 || strchr(" \t", pattern[strspn(pattern, "=!<>~")]) != NULL)
-        return "takes no operator and no quotes: write body:ref refs/heads/main";
-    if (star != NULL && star[1] != '\0')
-        return "may have a * only at the end of the value";
+    if (wrong != NULL)
+        return wrong;
     if (all->count == CONF_PATTERNS_MAX)
         return "is given more than 16 times";
     wrong = conf_set_text(t, &all->of[all->count].place, place);
@@ -489,10 +462,11 @@ static void show_when(const struct conf_target *t, struct buf *out)
         buf_format(out, "%s%s %s", i == 0 ? "" : "\nwhen = ", all->of[i].place, all->of[i].pattern);
 }
 
-/* Like read_place, for a value that is nothing but a place, or else the given word. */
+/* Like condition_read_place, for a value that is nothing but a place, or else the given word. */
 static bool read_place_or(const char *word, const char *value, char place[SCHEME_PLACE_MAX])
 {
-    return (read_place(value, place) || strcmp(value, word) == 0) && strlen(place) == strlen(value);
+    return (condition_read_place(value, place) || strcmp(value, word) == 0) &&
+           strlen(place) == strlen(value);
 }
 
 static const char *set_order(struct conf_target *t, const char *value)
@@ -554,7 +528,7 @@ static const char *set_related(struct conf_target *t, const char *value)
         return NULL;
     buf_text(&all, e->related == NULL ? "" : e->related);
     do {
-        if (!read_place(value, place) || !is_of_kind(place, "body:"))
+        if (!condition_read_place(value, place) || !condition_place_is(place, "body:"))
             return "must be off, or one or more body:PATH with spaces between them, such as "
                    "body:data.id body:data.customer_id";
         buf_format(&all, "%s%s", all.len > 0 ? " " : "", place);
@@ -613,6 +587,7 @@ const struct conf_key conf_forward_keys[] = {
      .help = "how long a new forward waits for its first attempt"},
     {CONF_SINK, "once", CONF_WORD, IN_SINK(once), "off", .of_forward = true, .words = confirmations,
      .wrong = "must be on, off or auto", .job = JOB_SEND,
+     .default_text = "auto for a forward to a URL, otherwise off",
      .help =
          "the application must confirm each forward; auto (for a URL): after its first confirmation"},
 };

@@ -2,6 +2,7 @@
  * separators, patterns, operators and quotes. Such a value is used as it stands, and so
  * never matches. Paths are checked in conf_paths.c, and secrets in placeholder_find.c. */
 #include "common/text.h"
+#include "conf/condition.h"
 #include "conf/placeholder.h"
 #include "conf_keys.h"
 #include "conf_paths.h"
@@ -155,7 +156,7 @@ static bool is_list_of_names(const char *text)
     return count > 1;
 }
 
-static const char *check_condition(const char *value)
+const char *condition_warning(const char *value)
 {
     static const char *const joiners[] = {" or ",   " OR ",     " AND ", "&&",
                                           " body:", " header:", NULL};
@@ -213,7 +214,7 @@ static const struct {
     {"context dashboard_operators retry_changes", check_space_list, false},
     {"id previous_id type object", check_rule, false},
     {"related", check_places, false},
-    {"when", check_condition, false},
+    {"when", condition_warning, false},
     {"url forward", check_url, false},
     {"database", check_database, true},
     {"command sendmail", check_command, true},

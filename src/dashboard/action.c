@@ -7,6 +7,7 @@
 #include "child.h"
 #include "common/log.h"
 #include "common/text.h"
+#include "filter.h"
 #include "html.h"
 #include "submission.h"
 #include "ui.h"
@@ -47,41 +48,47 @@ const char *action_option(const struct page *p, const char *field, const char *o
     return value;
 }
 
-/* Returns a form's time as the pages show times; the text itself if it cannot be read. */
-static const char *shown_time(struct page *p, const char *text, char out[TEXT_TIME_MAX])
+/* Adds a field of a confirmation to the list that shows its selection. */
+static void add_selection_fact(struct page *p, const struct description *d,
+                               const struct fields *fields, const struct field *field)
 {
-    char utc[TEXT_TIME_MAX];
+    const char *name = field->name, *value = field->value;
+    char shown[FILTER_TIME_MAX], wrong[FIELDS_WRONG_MAX];
     int64_t time;
 
-    if (fields_time(p->db, text, &time) != ST_OK)
-        return text;
-    return text_time(text_utc(time / EVENTS_SECOND, utc), out);
+    if (text_has_word("since before", name) && fields_time(fields, name, name, &time, wrong))
+        value = filter_show_time(time, shown);
+    if (strcmp(name, "cause") == 0 && d->error[0] != '\0')
+        value = d->error;
+    if (strcmp(name, "state") == 0)
+        value = ui_state_label(value);
+    if (strcmp(name, "failed") == 0)
+        value = "at least once";
+    ui_fact(&p->html, strcmp(name, "sink") == 0 ? page_terms(p)->sink : name, value);
+}
+
+static bool is_repeated(const struct field *field)
+{
+    return field->value[0] != '\0' &&
+           text_has_word(FILTER_FIELDS " ignored note sink", field->name);
 }
 
 /* Begins the form that repeats the request. A filter is shown too. */
 static void begin_confirmation(struct page *p, const struct description *d,
                                const struct fields *fields)
 {
-    static const char *const kept[] = {"endpoint", "type",      "state",   "cause", "since",
-                                       "before",   "before_id", "ignored", "note",  "sink"};
-    char time[TEXT_TIME_MAX];
-
     page_form(p, "");
-    for (size_t i = 0; i < ARRAY_LEN(kept); i++)
-        page_hidden(p, kept[i], fields_get(fields, kept[i]));
+    for (int i = 0; i < fields->count; i++) {
+        if (is_repeated(&fields->of[i]))
+            page_hidden(p, fields->of[i].name, fields->of[i].value);
+    }
     if (d->named)
         return;
     ui_card(&p->html, "Selection");
     buf_text(&p->html, "<dl>");
-    for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
-        const char *value = fields_get(fields, kept[i]);
-
-        if (value != NULL && text_has_word("since before", kept[i]))
-            value = shown_time(p, value, time);
-        if (strcmp(kept[i], "cause") == 0 && d->error[0] != '\0')
-            value = d->error;
-        ui_fact(&p->html, strcmp(kept[i], "sink") == 0 ? page_terms(p)->sink : kept[i],
-                strcmp(kept[i], "state") == 0 ? ui_state_label(value) : value);
+    for (int i = 0; i < fields->count; i++) {
+        if (is_repeated(&fields->of[i]))
+            add_selection_fact(p, d, fields, &fields->of[i]);
     }
     buf_text(&p->html, "</dl>");
     ui_card_end(&p->html);
@@ -163,21 +170,8 @@ void action_check_logged(struct page *p, const struct actor *actor)
 
 enum { ENDPOINT_MAX = 256 };
 
-static enum status read_filter(struct page *p, const struct action *action,
-                               struct events_filter *filter, struct actor *actor)
-{
-    static const char *const options[][2] = {{"endpoint", "endpoint"}, {"type", "type"},
-                                             {"state", "state"},       {"cause", "cause"},
-                                             {"since", "since"},       {"before", "until"}};
-    enum status status = fields_filter(p->db, &p->form, p->states, filter);
-
-    action_actor(p, action, NULL, actor);
-    for (size_t i = 0; i < ARRAY_LEN(options); i++)
-        action_option(p, options[i][0], options[i][1], actor);
-    return status;
-}
-
-/* A row's value is "ENDPOINT ID", or an id alone. endpoint holds the filter's text. */
+/* A row's value is "ENDPOINT ID", or an id alone. endpoint holds the filter's text. A list for one
+ * forward shows its rows for that forward alone, so they keep it. */
 static void read_row(const struct page *p, const char *value, char endpoint[ENDPOINT_MAX],
                      struct events_filter *filter)
 {
@@ -186,13 +180,7 @@ static void read_row(const struct page *p, const char *value, char endpoint[ENDP
     snprintf(endpoint, ENDPOINT_MAX, "%.*s", (int)len, value);
     filter->endpoint = value[len] != '\0' ? endpoint : fields_get(&p->form, "endpoint");
     filter->ids = value[len] != '\0' ? value + len + 1 : value;
-}
-
-static bool matches_everything(const struct events_filter *filter)
-{
-    return filter->ids == NULL && filter->endpoint == NULL && filter->type == NULL &&
-           filter->state == NULL && filter->cause == NULL && filter->since == 0 &&
-           filter->until == 0;
+    filter->forward = fields_get(&p->form, "forward");
 }
 
 static enum status select_and_apply(struct page *p, struct events_change *change,
@@ -218,25 +206,18 @@ static enum status select_and_apply(struct page *p, struct events_change *change
 enum status action_events(struct page *p, const struct action *action, const char *value)
 {
     SCOPED(events_change) change = {.action = (enum events_action)action->variant};
-    char endpoint[ENDPOINT_MAX];
+    char endpoint[ENDPOINT_MAX], wrong[FIELDS_WRONG_MAX];
     struct actor actor;
 
-    if (value == NULL) {
-        const enum status status = read_filter(p, action, &change.filter, &actor);
-
-        if (status == ST_DB_SQL) {
-            page_error(p, 400, "Invalid time", "Use the format 2026-12-31 18:00");
-            return ST_OK;
-        }
-        if (status != ST_OK)
-            return status;
-    } else {
+    if (value != NULL) {
         read_row(p, value, endpoint, &change.filter);
-        action_actor(p, action, change.filter.ids, &actor);
-        if (change.filter.endpoint != NULL)
-            actor_append(&actor, "endpoint", change.filter.endpoint);
+    } else if (!filter_read(p, &p->form, &change.filter, wrong)) {
+        page_error(p, 400, "Nothing was changed", wrong);
+        return ST_OK;
     }
-    if (change.action == EVENTS_SKIP && matches_everything(&change.filter)) {
+    action_actor(p, action, change.filter.ids, &actor);
+    filter_audit(&change.filter, &actor);
+    if (change.action == EVENTS_SKIP && events_filter_is_empty(&change.filter)) {
         page_begin(p, NULL, "Nothing was changed: skipping needs a filter", 0);
         return ST_OK;
     }

@@ -3,8 +3,6 @@
  * the change in a child process, because it may be large. */
 #include "action.h"
 
-#include "cli/moment.h"
-#include "common/clock.h"
 #include "common/text.h"
 #include "conf/tenant.h"
 
@@ -16,14 +14,16 @@ struct resend {
     char sink[2 * CONF_ENDPOINT_MAX], since[TEXT_TIME_MAX], until[TEXT_TIME_MAX],
         period[2 * TEXT_TIME_MAX + 4];
     struct message_filter filter;
+    char wrong[FIELDS_WRONG_MAX];
 };
+
+static const char now_sql[] = "SELECT floor(extract(epoch FROM now()))::bigint";
 
 /* now: the database's time, in seconds. Returns what is wrong with the form, or NULL. */
 static const char *read_form(const struct page *p, int64_t now, struct resend *r)
 {
-    const char *sink = fields_get(&p->form, "sink"), *tenant = fields_get(&p->form, "tenant"),
-               *since = fields_get(&p->form, "since"), *before = fields_get(&p->form, "before");
-    int64_t from, to = now + 1;
+    const char *sink = fields_get(&p->form, "sink"), *tenant = fields_get(&p->form, "tenant");
+    int64_t from, to;
 
     snprintf(r->sink, sizeof(r->sink), "%s%s%s", sink != NULL ? sink : "",
              tenant != NULL ? "/" : "", tenant != NULL ? tenant : "");
@@ -33,13 +33,16 @@ static const char *read_form(const struct page *p, int64_t now, struct resend *r
                                         .conf = p->conf};
     if (conf_sink(p->conf, r->sink) == NULL)
         return "This destination is not configured.";
-    if (since == NULL || !moment_read(since, clock_wall(), &from) ||
-        (before != NULL && !moment_read(before, clock_wall(), &to)))
-        return "Give the time of the backup, such as " MOMENT_EXAMPLES ". Beyond " CONF_TIME_LIMIT
-               " ago, give a date.";
+    if (!fields_time(&p->form, "since", "The time of the backup", &from, r->wrong) ||
+        !fields_time(&p->form, "before", "Before", &to, r->wrong))
+        return r->wrong;
+    if (from == 0)
+        return "Give the time of the backup.";
+    from /= EVENTS_SECOND;
+    to = to != 0 ? to / EVENTS_SECOND : now + 1;
     if (from >= to)
         return "The time of the backup must be in the past.";
-    text_utc(from > 0 ? from : 1, r->since);
+    text_utc(from, r->since);
     text_utc(to, r->until);
     snprintf(r->period, sizeof(r->period), "[%s,%s)", r->since, r->until);
     return NULL;
@@ -55,8 +58,8 @@ enum status action_resend(struct page *p, const struct action *action UNUSED,
     const char *wrong;
     int64_t now;
 
-    TRY(events_parse_time(p->db, "now", &now));
-    wrong = read_form(p, now / EVENTS_SECOND, &r);
+    TRY(db_count(p->db, now_sql, NULL, &now));
+    wrong = read_form(p, now, &r);
     if (wrong != NULL) {
         page_error(p, 400, "Nothing was changed", wrong);
         return ST_OK;
@@ -94,8 +97,8 @@ enum status action_backfill(struct page *p, const struct action *action, const c
     SCOPED(backfill) backfill = {.period = r.period, .skips = action->variant != 0};
     int64_t now;
 
-    TRY(events_parse_time(p->db, "now", &now));
-    if (read_form(p, now / EVENTS_SECOND, &r) == NULL && tenant_of(r.sink) == NULL)
+    TRY(db_count(p->db, now_sql, NULL, &now));
+    if (read_form(p, now, &r) == NULL && tenant_of(r.sink) == NULL)
         backfill.sink = conf_sink(p->conf, r.sink);
     if (!backfill_is_possible(backfill.sink)) {
         page_error(p, 400, "Nothing was changed",

@@ -4,48 +4,16 @@
 #include "admin/events.h"
 #include "common/log.h"
 #include "common/stop.h"
+#include "filter.h"
 #include "html.h"
 #include "ui.h"
 
 #include <stdio.h>
 #include <string.h>
 
-/* A query as text: each part's form field, its option of hookonce export, and its value. */
-struct terms {
-    struct term {
-        const char *field, *option, *value;
-        bool is_switch; /* the option takes no value */
-    } of[8];
-    char since[EVENTS_TIME_MAX], until[EVENTS_TIME_MAX];
-};
-
-static void terms_init(struct terms *terms, const struct export_query *query)
-{
-    const struct events_filter *f = &query->filter;
-    const struct term all[ARRAY_LEN(terms->of)] = {
-        {"endpoint", "endpoint", .value = f->endpoint},
-        {"type", "type", .value = f->type},
-        {"state", "state", .value = f->state},
-        {"cause", "cause", .value = f->cause},
-        {"failed", "failed", .value = f->failed ? "1" : NULL, .is_switch = true},
-        {"since", "since",
-         .value = f->since == 0 ? NULL : events_format_time(f->since, terms->since)},
-        {"before", "until",
-         .value = f->until == 0 ? NULL : events_format_time(f->until, terms->until)},
-        {"search", "search", .value = query->word},
-    };
-
-    memcpy(terms->of, all, sizeof(all));
-}
-
 static void finish_form(struct page *p, const struct export_query *query, const char *suffix)
 {
-    struct terms terms;
-
-    terms_init(&terms, query);
-    for (size_t i = 0; i < ARRAY_LEN(terms.of); i++)
-        page_hidden(p, terms.of[i].field, terms.of[i].value);
-    page_hidden(p, "before_id", query->filter.until_id);
+    filter_add_hidden(p, &query->filter);
     buf_format(&p->html,
                "<button name=\"format\" value=\"csv\">CSV%s</button>\n"
                "<button name=\"format\" value=\"jsonl\">JSON Lines%s</button></form>\n",
@@ -116,16 +84,10 @@ static enum status audit(struct page *p, const struct export_query *query)
 {
     struct actor actor = {.command = "export --payloads",
                           .note = "payloads exported from the dashboard"};
-    struct terms terms;
     enum status status;
 
     snprintf(actor.name, sizeof(actor.name), "%s", p->who);
-    terms_init(&terms, query);
-    for (size_t i = 0; i < ARRAY_LEN(terms.of); i++) {
-        if (terms.of[i].value != NULL)
-            actor_append(&actor, terms.of[i].option,
-                         terms.of[i].is_switch ? NULL : terms.of[i].value);
-    }
+    filter_audit(&query->filter, &actor);
     status = audit_record(p->db, &actor, 0);
     action_check_logged(p, &actor);
     return status;
@@ -135,19 +97,15 @@ static enum status export_fields(struct page *p, struct fields *fields, bool pay
 {
     const char *format = fields_get(fields, "format");
     struct download download = {p, format == NULL ? &export_jsonl : export_find_format(format)};
-    struct export_query query = {.word = fields_trim(fields, "search"), .payloads = payloads};
-    enum status status = fields_filter(p->db, fields, p->states, &query.filter);
+    struct export_query query = {.payloads = payloads};
+    char wrong[FIELDS_WRONG_MAX] = "The format must be csv or jsonl.";
 
     if (download.format == &export_csv) /* a download is opened with a double click */
         download.format = &export_excel;
-    if (download.format == NULL || status == ST_DB_SQL) {
-        page_error(p, 400, "Nothing was exported",
-                   download.format == NULL ? "The format must be csv or jsonl."
-                                           : "Invalid time. Use the format 2026-12-31 18:00");
+    if (download.format == NULL || !filter_read(p, fields, &query.filter, wrong)) {
+        page_error(p, 400, "Nothing was exported", wrong);
         return ST_OK;
     }
-    if (status != ST_OK)
-        return status;
     if (payloads)
         TRY(audit(p, &query));
     return stream(&download, &query);

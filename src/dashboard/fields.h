@@ -3,11 +3,11 @@
 #ifndef HOOKONCE_FIELDS_H
 #define HOOKONCE_FIELDS_H
 
-#include "admin/events.h"
 #include "common/compiler.h"
 #include "common/status.h"
-#include "postgres/db.h"
+#include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct field {
     const char *name, *value;
@@ -32,14 +32,11 @@ const char *fields_get(const struct fields *fields, const char *name);
 /* The same, after removing the white space that comes along when a value is pasted. */
 const char *fields_trim(struct fields *fields, const char *name);
 
-/* Reads a time for a filter: as users type it, or in UTC with microseconds as links have it. A
- * time without a zone is local, as the pages' times are. NULL is 0. ST_DB_SQL: the text is not a
- * time. */
-enum status fields_time(struct db *db, const char *text, int64_t *time) MUST_CHECK;
+#define FIELDS_WRONG_MAX 512 /* bytes of a message about a field */
 
-/* Reads the filter that the list of events, its export and its bulk actions share. It points into
- * fields and states. ST_DB_SQL: a time is invalid. */
-enum status fields_filter(struct db *db, struct fields *fields, char states[STATES_MAX],
-                          struct events_filter *filter) MUST_CHECK;
+/* Reads the time in a field as the CLI would, in microseconds; 0 if the field is empty. Returns
+ * false for an invalid time, with a message that calls the field by its label. */
+bool fields_time(const struct fields *fields, const char *name, const char *label, int64_t *time,
+                 char wrong[FIELDS_WRONG_MAX]) MUST_CHECK;
 
 #endif

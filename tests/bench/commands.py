@@ -15,6 +15,7 @@ import hmac
 import json
 import os
 import resource
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -73,6 +74,12 @@ ROWS = [
     Row("find cus_C0000x12", SCAN, NO_INDEX),
     Row("find C0000x12@example.com", SCAN_REQUESTS, NO_INDEX),  # an address is also sought in the raw body and the headers
     Row("find invoice", SCAN, NO_INDEX),
+    Row("list --search cus_C0000x12", SCAN, NO_INDEX),
+    Row("list --when 'body:data.object.customer cus_C0000x12'", SCAN),
+    Row("list --forward stripe --state dead-lettered"),
+    Row("retry --dry-run --processed --search cus_C0000x12", SCAN, NO_INDEX),
+    Row("retry --dry-run --processed --type invoice.* --when 'body:data.object.customer cus_C0000x12'", SCAN),
+    Row("forward list --endpoint github"),
     Row("erase --dry-run cus_C0000x12", SCAN),
     Row("erase --dry-run C0000x12@example.com", SCAN),
     Row("erase --yes cus_C0000x13", SCAN, UNERASE),
@@ -184,7 +191,7 @@ class Site:
             response = hook.cgi(self.env, request, program=os.path.join(hook.BUILD, "hookonce-page.cgi"))
             assert response.status == 200, (command, response)
         else:
-            run = subprocess.run([hook.OPERATOR, *command.split()], env=self.env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+            run = subprocess.run([hook.OPERATOR, *shlex.split(command)], env=self.env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
             assert run.returncode in codes, run
 
     def psql(self, script):

@@ -31,19 +31,22 @@ def filters(names):
 
 
 def event_filters():
-    return {**filters(EVENTS), "endpoint": ("shop", but(EVENTS, "elsewhere")), "handler-only": ("", {"handler"})}
+    return {**filters(EVENTS), "endpoint": ("shop", but(EVENTS, "elsewhere")), "handler-only": ("", {"handler"}),
+            "forward": ("app", but(DEAD, "elsewhere")), "search": ("kim@example.com", {"plain"}), "when": ("'body:email kim@*'", {"plain"})}
 
 
 def message_filters(names, oldest):
-    return {**filters(names), "older": ("5d", {oldest}), "limit": ("1", {oldest}), "page": ("2", {oldest.replace("old", "plain")}, "--limit 1")}
+    return {**filters(names), "endpoint": ("shop", but(DEAD, "elsewhere")),
+            "older": ("5d", {oldest}), "limit": ("1", {oldest}), "page": ("2", {oldest.replace("old", "plain")}, "--limit 1")}
 
 
 # For each action: its arguments, what it then changes, and the effect of each option of its own. An effect is the
 # option's value, what the action changes with it, and any further arguments that it needs. "-" marks a deletion.
 ACTIONS = {
     "retry": ("--yes", EVENTS, {**event_filters(), "ignored": ("", {*DEAD, "noise", "delivered", "unsent-old", "unsent-new"}),  # none had a handler
+                                "failed": ("", set(), "--processed"),
                                 "processed": ("", {"delivered", "review 9001", "twice", "done-10d", "done-40d"})}),
-    "skip": ("--yes --note x --since 20d", EVENTS, event_filters()),
+    "skip": ("--yes --note x --since 20d", EVENTS, {**event_filters(), "failed": ("", set(), "--state ignored")}),
     "pause": ("books", {"pause books"}, {}),
     "resume": ("halted", {"-pause halted", "held", "ledger"}, {"max-time": ("0s", {"-pause halted", "held"})}),
     "forward": ("late --since 20d --yes", {"unsent-old", "unsent-new"},
@@ -284,7 +287,7 @@ class Options(hook.Case):
             self.refuses(verb, "%s --%s --dry-run" % (base, name), "needs a value")
         if is_own and name in effects:
             self.check_effect(verb, base, usual, name, *effects[name])
-            if kind:
+            if kind and name != "when":  # its conditions add up
                 self.refuses(verb, "{0} --{1} {2} --{1} {3}".format(base, name, first, second), "--%s is given more than once" % name)
         elif is_own and name in ("dry-run", "yes", "note", "config", "database"):
             self.check_common(verb, base, usual, name)

@@ -59,6 +59,15 @@ class Typed(HandsCase):
         self.assertGreater(len(re.findall(r"^\w+, (?:in \[|above)[^:]*: \w", run.stdout, re.M)), 30)
         self.assertIn("aggregate_type, in [sink NAME]: ", run.stdout)
 
+    def test_a_key_s_default_is_the_one_in_effect(self):
+        """On a site that forwards to a URL, whose defaults differ from those of handlers and sinks."""
+        self.write_conf(hook.ENDPOINT, "forward = http://127.0.0.1:9/")
+        keys = self.hookonce("config", "keys").stdout
+        defaults = re.findall(r"^(\w+), in (?:\[endpoint|a section).*\n(?:  .*\n)*?  default: (\S+)", keys, re.M)
+        self.assertLessEqual({("once", "auto"), ("account", "any"), ("timeout", "60s")}, set(defaults))
+        in_effect = dict(re.findall(r"^(\w+) = (\S+)", self.hookonce("config").stdout.replace(" = 1m", " = 60s"), re.M))
+        self.assertEqual([(key, value) for key, value in defaults if in_effect.get(key, value) != value], [])
+
     @hook.slow
     def test_times(self):
         """Whatever takes --since takes --until too, and both take times as people say them."""

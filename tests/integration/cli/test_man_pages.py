@@ -70,9 +70,10 @@ class Manual(unittest.TestCase):
         text = page("hookonce.1")
         common = set(re.findall(r"^\.It " + OPTION, section(text, "DESCRIPTION"), re.M))
         self.assertIn(("help", ""), common)
+        filters = "".join(".Op " + line for line in re.findall(r"^\.It (Fl .*\n)", section(text, "Filters", "Ss"), re.M))
         for command in commands():
             part = section(section(text, "COMMANDS"), command, "Ss")
-            synopsis = part.partition(".Pp\n")[0]
+            synopsis = part.partition(".Pp\n")[0].replace(".Op Ar FILTERS\n", filters)
             self.assertIn(".Nm\n.Cm %s\n" % command, synopsis)
             self.assertEqual(set(re.findall(r"^\.Op " + OPTION, synopsis, re.M)), options(command), command)
             explained = set(re.findall(r"^\.It " + OPTION, part, re.M))

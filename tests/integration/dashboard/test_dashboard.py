@@ -160,7 +160,7 @@ class Pages(Program):
         self.assertEqual(len(self.links(self.page("events?state=resting&endpoint=shop"), r"^\./event\?id=")), 2)
         self.assertEqual(len(self.links(self.page("events?type=orders/*"), r"^\./event\?id=")), 3)
         self.assertIn("No matching events.", self.page("events?state=waiting").texts)
-        self.assertIn("Invalid time. Use the format 2026-12-31 18:00", self.page("events?before=soon", 400).texts)
+        self.assertRegex(self.page("events?before=soon", 400).notices[0], "^Before needs a time such as 2h, ")
 
     def test_state_labels(self):
         """States are shown by their labels, and submitted by their released names."""

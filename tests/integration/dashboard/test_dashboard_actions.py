@@ -42,7 +42,7 @@ class Actions(ActionCase):
     def test_an_ambiguous_date_selects_nothing(self):
         self.dead_events("a")
         for since in "01/02/03", "1/2/2003 10:00 CET", "1/2/2003 Europe/Mariehamn", "03 Feb 01 10:00 +0100", "Feb 30 2003":
-            self.assertIn("Invalid time", self.do(400, deed="skip-all", note="x", yes="1", since=since).texts, since)
+            self.assertRegex(self.do(400, deed="skip-all", note="x", yes="1", since=since).notices[0], "^Since needs a time", since)
         self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL"), 1)
 
     def test_a_time_may_name_its_month_or_zone(self):

@@ -3,9 +3,18 @@
 
 #include <criterion/criterion.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 enum { NOW = 1797609412 }; /* 2026-12-18 15:56:52 UTC, 16:56:52 in Berlin */
+
+static bool read_seconds(const char *text, int64_t now, int64_t *seconds)
+{
+    const char *wrong = moment_parse(text, now, seconds);
+
+    *seconds /= 1000000;
+    return wrong == NULL;
+}
 
 static void in_berlin(void)
 {
@@ -47,12 +56,30 @@ Test(moment, reads, .init = in_berlin)
         {"2026-10-25 02:30+01:00", 1792891800},
         {"2026-10-25 03:00", 1792893600}, /* just after the repeated hour */
         {"2026-03-29 02:30", 1774747800}, /* the clock has skipped it */
+        {"yesterday 6pm", 1797462000 + 18 * 3600},
+        {"12am", 1797548400},
+        {"12:30 PM", 1797548400 + 12 * 3600 + 1800},
+        {"Dec 1", 1796079600},
+        {"1 December", 1796079600},
+        {"Dec 1, 2026", 1796079600},
+        {"01-Dec-2026", 1796079600},
+        {"Jan 4", 1799017200},  /* 2027, which is near */
+        {"Jan 31", 1769814000}, /* 2026 */
+        {"1 December 2026 11pm", 1796079600 + 23 * 3600},
+        {"Dec 1, 2026 at 6:00\xe2\x80\xafPM GMT+1", 1796079600 + 18 * 3600},
+        {"Dec 1, 2026, 12:00 PM GMT-5", 1796079600 + 18 * 3600},
+        {"Tue Dec 01 2026 18:00:00 GMT+0100 (Central European Standard Time)",
+         1796079600 + 18 * 3600},
+        {"Tue Dec  1 18:00:00 CET 2026", 1796079600 + 18 * 3600},
+        {"2026-10-25 02:30 CEST", 1792888200},
+        {"2026-10-25 02:30 CET", 1792891800},
+        {"2026-07-01 00:00 CET", 1782856800 + 3600},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         int64_t got = 0;
 
-        cr_expect(moment_read(cases[i].text, NOW, &got), "%s", cases[i].text);
+        cr_expect(read_seconds(cases[i].text, NOW, &got), "%s", cases[i].text);
         cr_expect_eq(got, cases[i].seconds, "%s: %ld, not %ld", cases[i].text, (long)got,
                      (long)cases[i].seconds);
     }
@@ -63,9 +90,9 @@ Test(moment, first_of_a_month, .init = in_berlin)
 {
     int64_t got;
 
-    cr_expect(moment_read("yesterday 17:05", 1796079600 + 60, &got));
+    cr_expect(read_seconds("yesterday 17:05", 1796079600 + 60, &got));
     cr_expect_eq(got, 1796079600 - 86400 + 17 * 3600 + 300);
-    cr_expect_not(moment_read("yesterday 17:05:99", 1796079600 + 60, &got));
+    cr_expect_not(read_seconds("yesterday 17:05:99", 1796079600 + 60, &got));
 }
 
 /* With a zone, the day is that of the zone, whatever the server's date is. */
@@ -85,7 +112,7 @@ Test(moment, named_zone_decides_the_day)
         for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
             int64_t got = 0;
 
-            cr_expect(moment_read(cases[i].text, midnight + 3 * 3600 + 1800, &got));
+            cr_expect(read_seconds(cases[i].text, midnight + 3 * 3600 + 1800, &got));
             cr_expect_eq(got, midnight + cases[i].hours * 3600, "%s in %s", cases[i].text,
                          servers[s]);
         }
@@ -98,8 +125,39 @@ Test(moment, repeated_hour, .init = in_berlin)
     static const int64_t first = 1792888200, second = first + 3600; /* 2026-10-25 02:30 */
     int64_t got;
 
-    cr_expect(moment_read("02:30", second - 60, &got) && got == first);
-    cr_expect(moment_read("02:30", second + 60, &got) && got == second);
+    cr_expect(read_seconds("02:30", second - 60, &got) && got == first);
+    cr_expect(read_seconds("02:30", second + 60, &got) && got == second);
+}
+
+/* A fraction is kept, so that a link or a time from psql means exactly that time. */
+Test(moment, fraction)
+{
+    int64_t got;
+
+    cr_expect_null(moment_parse("2026-12-01 16:05:30.1234567+00", NOW, &got));
+    cr_expect_eq(got, INT64_C(1796141130123456));
+}
+
+/* The name of a zone applies to that one time. */
+Test(moment, keeps_the_local_zone, .init = in_berlin)
+{
+    int64_t got;
+
+    cr_expect(read_seconds("2026-12-01 08:00 Asia/Tokyo", NOW, &got) && got == 1796079600);
+    cr_expect(read_seconds("2026-12-01", NOW, &got) && got == 1796079600);
+}
+
+Test(moment, says_what_is_wrong, .init = in_berlin)
+{
+    static const char *const cases[][2] = {{"soon", "needs a time such as"},
+                                           {"2026-10-25 02:30", "twice"},
+                                           {"17:05 IST", "no time zone"},
+                                           {"Mon Dec 1 2026", "weekday"}};
+    int64_t got;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        cr_expect_not_null(strstr(moment_parse(cases[i][0], NOW, &got), cases[i][1]), "%s",
+                           cases[i][0]);
 }
 
 /* Anything else is refused, and never taken for something near it. */
@@ -130,9 +188,37 @@ Test(moment, refuses, .init = in_berlin)
                                         "17:05+530",
                                         "17:05+-1",
                                         "17:05+01:60",
+                                        "24:30",
+                                        "13pm",
+                                        "0am",
+                                        "6 pm pm",
+                                        "Jan",
+                                        "Jan 2027",
+                                        "Jan 4 27",
+                                        "Jan 4 1800",
+                                        "Jan 6 pm",
+                                        "Feb 30",
+                                        "Feb 29 2027",
+                                        "4",
+                                        "Monday",
+                                        "Monday 17:05",
+                                        "Mon Dec 1 2026",
+                                        "Dec 1 Dec 2",
+                                        "yesterday Dec 1",
+                                        "17:05 18:05",
+                                        "17:05 IST",
+                                        "17:05 CST",
+                                        "17:05 Europe/Nowhere",
+                                        "17:05 Europe/",
+                                        "17:05 CET+1",
+                                        "17:05 GMT+1 EST",
+                                        "17:05 GMT 1",
+                                        "2026-12-01 2027",
+                                        "1.12.2026",
+                                        "at",
                                         "2026-10-25 02:30" /* the clock shows it twice */};
     int64_t got;
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
-        cr_expect_not(moment_read(texts[i], NOW, &got), "%s", texts[i]);
+        cr_expect_not(read_seconds(texts[i], NOW, &got), "%s", texts[i]);
 }
