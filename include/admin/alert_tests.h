@@ -26,5 +26,7 @@ void alert_tests_begin(const struct conf *conf, struct alert_tests *tests);
 void alert_tests_end(const struct conf *conf, struct alert_tests *tests, int channel,
                      const char *error);
 enum alert_test_result alert_test_result(const struct conf *conf, const struct alert_test *test);
+/* Returns whether the test has failed, and no alert has got through on the channel since then. */
+bool alert_test_is_failing(const struct alert_test *test, const struct alert_channel *channel);
 
 #endif

@@ -129,8 +129,7 @@ static void add_test(struct page *p, const struct alert_test *test)
     }
 }
 
-/* A failed test counts until an alert gets through. URLs and commands may contain secrets, so only
- * addresses are shown. */
+/* URLs and commands may contain secrets, so only addresses are shown. */
 static void add_channel(struct page *p, const struct conf_channel *conf,
                         const struct alert_channel *c, const struct alert_test *test)
 {
@@ -140,7 +139,7 @@ static void add_channel(struct page *p, const struct conf_channel *conf,
 
     if (result == TEST_RUNNING)
         ui_row(out, TONE_INFO, "Testing", title);
-    else if (c->failing_since != 0 || (result == TEST_FAILED && test->ended_at >= c->sent_at))
+    else if (c->failing_since != 0 || alert_test_is_failing(test, c))
         ui_row(out, TONE_BAD, "Failing", title);
     else if (c->sent_at != 0 || result == TEST_SENT)
         ui_row(out, TONE_GOOD, "Working", title);

@@ -84,3 +84,8 @@ enum alert_test_result alert_test_result(const struct conf *conf, const struct a
         return clock_wall() - test->began_at > longest ? TEST_INTERRUPTED : TEST_RUNNING;
     return test->error[0] != '\0' ? TEST_FAILED : TEST_SENT;
 }
+
+bool alert_test_is_failing(const struct alert_test *test, const struct alert_channel *channel)
+{
+    return test->error[0] != '\0' && test->ended_at >= channel->sent_at;
+}

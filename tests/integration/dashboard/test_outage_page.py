@@ -47,3 +47,9 @@ class Outage(health_case.Case):
             page = self.do(503, deed=deed, endpoint="billing", id="evt_1")
             self.assertLessEqual({"Nothing was changed", CARD}, set(page.texts), deed)
         self.assertEqual(self.db.count("hookonce_pauses"), 0)
+
+    def test_so_does_an_action_with_a_broken_configuration(self):
+        self.configure(top="nonsense")
+        page = self.do(503, deed="pause-endpoint", endpoint="billing")
+        self.assertEqual(page.notices, ["The configuration cannot be loaded. Correct it, and repeat the action."])
+        self.assertEqual(self.db.count("hookonce_pauses"), 0)

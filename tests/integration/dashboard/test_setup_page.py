@@ -69,5 +69,8 @@ class Setup(alert_case.Case):
         self.assertEqual(self.row("alerts"), ("note", "they have never run on this host"))
         self.tick()
         self.assertEqual(self.row("alerts")[0], "OK")
+        self.alerts("command = exit 3")
+        self.hookonce("alerts", "test", code=1)
+        self.assertEqual(self.row("alerts"), ("note", "the last test of a channel has failed"))
         self.configure()
         self.assertEqual(self.row("alerts"), ("note", "nobody is notified of problems"))
