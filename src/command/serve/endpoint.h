@@ -7,23 +7,32 @@
 
 #define ENDPOINT_CONF "hookonce.conf"
 
+enum { ENDPOINTS_MAX = 16 };
+
 struct endpoint_options {
     const char *provider;
-    const char *forward;      /* a URL; may be NULL */
-    bool forward_is_off;      /* the user has declared that there is no forward */
-    const struct buf *secret; /* NULL: a generated one */
-    const char *database;     /* a connection string; NULL: the private database */
-    const char *base_url;
+    const char *forward; /* a URL or "off"; may be NULL */
+    const char *written; /* the value of --secret; NULL: the secret is generated */
     bool once;
+    struct buf secret; /* set by endpoints_read_secrets, or else by endpoints_write */
 };
 
-/* Validates provider, forward and once. Reports a mistake. */
-enum status endpoint_check(const struct endpoint_options *options) MUST_CHECK;
-/* Reads the value of --secret. The caller wipes *secret. Reports a failure. */
-enum status endpoint_read_secret(const char *written, struct buf *secret) MUST_CHECK;
-/* Writes ENDPOINT_CONF, and the files that it names. If the options have no secret, *generated gets
- * one; the caller wipes it. Reports a failure. */
-enum status endpoint_write(const struct state *state, const struct endpoint_options *options,
-                           struct buf *generated) MUST_CHECK;
+struct endpoints {
+    struct endpoint_options of[ENDPOINTS_MAX];
+    int count;
+    const char *database; /* a connection string; NULL: the private database */
+};
+
+/* All functions report their failures. */
+
+/* Validates the providers, their forwards and once. */
+enum status endpoints_check(const struct endpoints *endpoints) MUST_CHECK;
+/* Reads the values of --secret. */
+enum status endpoints_read_secrets(struct endpoints *endpoints) MUST_CHECK;
+/* Generates the other secrets, and writes ENDPOINT_CONF and the files that it names. */
+enum status endpoints_write(const struct state *state, struct endpoints *endpoints,
+                            const char *base_url) MUST_CHECK;
+/* Wipes the secrets. */
+void endpoints_release(struct endpoints *endpoints);
 
 #endif

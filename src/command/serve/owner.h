@@ -4,12 +4,13 @@
 #ifndef HOOKONCE_SERVE_OWNER_H
 #define HOOKONCE_SERVE_OWNER_H
 
-#include "endpoint.h"
+#include "state.h"
 
 /* Finds or creates the project's state directory, for state_open. config is the
- * user's own configuration; if it is NULL, endpoint describes the one to be generated. */
+ * user's own configuration; if it is NULL, one is generated, for the database of --database or
+ * else the private one. */
 enum status owner_choose_state(struct state *state, const char *config,
-                               const struct endpoint_options *endpoint) MUST_CHECK;
+                               const char *database) MUST_CHECK;
 /* Fails if another project's running serve forwards to one of the configuration's URLs. Otherwise
  * records the configuration, whose absolute path is given, as the state's latest. */
 enum status owner_accept_conf(const struct state *state, const struct conf *conf,

@@ -5,10 +5,12 @@
 
 #include "cli/serving.h"
 #include "database.h"
+#include "endpoint.h"
 #include "parts.h"
 #include "web_server.h"
 
 struct serve {
+    struct endpoints endpoints; /* of --provider */
     struct state state;
     struct serving serving;
     struct web_server web;
