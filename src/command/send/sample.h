@@ -5,7 +5,8 @@
  *   header = NAME: VALUE   a header that the provider's SDK expects beside the signature
  *   types = A|B|C.*        begins a sample, whose body is JSON or a form on the following lines
  *   with = "A": 1, "B": 2  in place of a body: the sample above, with these members changed
- * A type uses the first sample that matches it; a final * matches any rest. The event's id and type
+ * A type uses the first sample that matches it, where a final * matches any rest; or else the one
+ * whose type begins most like it. The event's id and type
  * are added where the provider has them. Templates, values and bodies may contain {id} (bodies
  * and headers only), {time} (seconds), {now} (RFC 3339) and {utc} (the same without a zone). Those
  * times may be fixed to keep an id repeatable, whereas {sent} (seconds) is always the present. */

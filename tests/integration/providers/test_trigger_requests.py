@@ -104,6 +104,28 @@ class Requests(unittest.TestCase):
             self.assertEqual((code, kind in out), (0, True))
             self.assertIn("no sample of %s for %s" % (kind, provider), err)
 
+    def test_a_type_without_a_sample_keeps_the_envelope(self):
+        event = json.loads(self.trigger("stripe", "invoice.upcoming", "--id", "evt_1").body)
+        self.assertEqual((event["id"], event["type"], event["object"], event["data"]["object"]["object"]), ("evt_1", "invoice.upcoming", "event", "invoice"))
+        form = urllib.parse.parse_qs(self.trigger("mailchimp", "cleaned").body.decode())
+        self.assertEqual((form["type"], "data[email]" in form), (["cleaned"], True))
+
+    def test_a_body_that_cannot_name_its_type_borrows_no_values(self):
+        """A route that reads object_kind would take the event for a push."""
+        event = json.loads(self.trigger("gitlab", "Wiki Page Hook", "--id", "a").body)
+        self.assertEqual((event["project"], [name for name, value in event.items() if value]), ({}, ["sample"]))
+
+    @hook.slow
+    def test_every_provider_has_an_envelope(self):
+        for row in json.loads(presets.run("providers", "--json")[1]):
+            provider = row["provider"]
+            kinds = presets.run("trigger", provider)[1].splitlines()
+            sample, other = (presets.run("trigger", "--print", provider, kind)[1] for kind in (*kinds[:1], "~", "~")[:2])
+            if kinds and sample.startswith("{"):
+                with self.subTest(provider):
+                    nested = {name: type(value) for name, value in json.loads(sample).items() if isinstance(value, (dict, list))}
+                    self.assertEqual({name: type(json.loads(other).get(name)) for name in nested}, nested)
+
     def test_base_url(self):
         app = Receiver()
         self.addCleanup(app.close)
