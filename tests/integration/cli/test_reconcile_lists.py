@@ -353,10 +353,10 @@ class GoCardless(EveryProvider, Case):
         body, headers = self.api.delivery(self.api.add("failed", 60))
         hook.cgi(self.env, hook.variables(body, path="/hook", headers=headers), body)
         self.db.sql("ALTER TABLE webhook_inbox DROP CONSTRAINT broken")
-        self.assertIn("hookonce reconcile", self.hookonce("status", code=None).stdout)
+        self.assertIn("hookonce reconcile", self.hookonce("causes", code=None).stdout)
         self.reconcile()
         self.assertApplied(["failed"], True)
-        self.assertNotIn("hookonce reconcile", self.hookonce("status", code=None).stdout)
+        self.assertNotIn("hookonce reconcile", self.hookonce("causes", code=None).stdout)
 
     def test_partner_app(self):
         self.lose(1)

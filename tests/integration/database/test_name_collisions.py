@@ -208,7 +208,7 @@ class Rights(Case):
         self.assertEqual(self.open_to(), [])
         self.db.sql("GRANT ALL ON ALL TABLES IN SCHEMA public TO %s; CREATE TABLE mine (); GRANT SELECT ON webhook_inbox TO PUBLIC" % self.anon)
         self.assertEqual(self.open_to(), [self.anon, "PUBLIC"])
-        said = run("status", "--database", self.db.url).stdout
+        said = run("causes", "--database", self.db.url).stdout
         self.db.sql(re.search(r"\[tables_exposed\]: .*: (REVOKE ALL ON .*)$", said, re.M)[1])
         self.assertEqual(self.open_to(), [])
         self.assertNotIn("tables_exposed", run("status", "--database", self.db.url).stdout)

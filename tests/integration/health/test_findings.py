@@ -158,7 +158,8 @@ def check_slow(t):
     replace = "CREATE OR REPLACE VIEW webhook_worker_status AS "
     view = t.db.one("SELECT rtrim(pg_get_viewdef('webhook_worker_status'), ';')")
     t.db.sql(replace + view + " WHERE (SELECT pg_sleep(60) WHERE pg_cancel_backend(pg_backend_pid())) IS NOT NULL")
-    t.assertIn("[check_slow]: look for locks", t.hookonce("status", code=None).stdout)
+    t.assertIn("critical [check_slow] ", t.hookonce("status", code=None).stdout)
+    t.assertIn("[check_slow]: look for locks", t.hookonce("causes", code=None).stdout)
     yield "critical"
     yield t.db.sql(replace + view)
 

@@ -82,7 +82,7 @@ class MollieClassic(Shape):
         """Guarantees 1 and 9: Mollie retries, and status shows the cause."""
         self.api.answer = lambda call: 401
         self.assertAnswer(self.post(), 503, "provider_api_failed")
-        hook.wait_for(lambda: "check api_key" in self.hookonce("status", code=None).stdout)
+        hook.wait_for(lambda: "check api_key" in self.hookonce("causes", code=None).stdout)
         for response in 429, 500, 200, (302, {"Location": "/"}, b""), (200, {}, b'{"id": "tr_1"'), (200, {}, b'{"id": "tr_12"}'), None:
             self.api.answer = lambda call: response or call.hang_up()
             self.assertAnswer(self.post(), 503, "provider_api_failed")
