@@ -10,6 +10,11 @@
 /* Periods are sized to return between once and twice this much. With payloads, shorter ones would
  * take as long to plan as to read. */
 #define EXPORT_PERIOD_BYTES (4 << 20)
+/* Output is held until the end of a period, unless it exceeds this. */
+#define EXPORT_BUFFER_BYTES (3 * EXPORT_PERIOD_BYTES)
+/* The last line of an export that has failed. The unclosed quote makes JSON and CSV parsers fail.
+ */
+#define EXPORT_INCOMPLETE "\"hookonce: this export is incomplete"
 
 enum export_column {
     EXPORT_RECEIVED,
@@ -22,8 +27,10 @@ enum export_column {
     EXPORT_ATTEMPTS,
     EXPORT_PROCESSED,
     EXPORT_ERROR,
-    EXPORT_PAYLOAD, /* this and the next only with payloads */
+    EXPORT_PAYLOAD, /* this and the following ones only with payloads */
     EXPORT_RAW_BODY,
+    EXPORT_REQUEST,
+    EXPORT_PURGED,
     EXPORT_COLUMNS
 };
 

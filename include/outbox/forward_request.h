@@ -23,6 +23,10 @@ enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
                             const char *event_id, const struct conf_sink *sink,
                             struct signed_request *out) MUST_CHECK;
 
+/* Builds the request of an event that comes from elsewhere than the inbox. Fails like resign. */
+enum status forward_repeat(const struct conf_endpoint *endpoint, const struct stored_event *event,
+                           const struct conf_sink *sink, struct signed_request *out) MUST_CHECK;
+
 struct forward_identity {
     char key[FORWARD_KEY_LEN + 1]; /* the Hookonce-Key that a dispatcher sends, or would send */
     bool queued;                   /* the forward exists, in any state */

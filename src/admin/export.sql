@@ -20,7 +20,7 @@ DECLARE hookonce_export NO SCROLL CURSOR FOR
  ORDER BY received_at, event_id, endpoint, provider
 
 -- name: export_payloads
-CROSS JOIN LATERAL (SELECT payload, raw_body FROM webhook_inbox
+CROSS JOIN LATERAL (SELECT payload, raw_body, request, purged_digest FROM webhook_inbox
                      WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id) OFFSET 0) AS body
 
 -- name: export_period_end

@@ -1,4 +1,4 @@
--- Masks the credentials in a stored request before it is shown. The parts build up to shown_request.
+-- Masks the credentials in a stored request before it is shown. The parts build up to the last two.
 
 -- import: admin/timeline.sql
 
@@ -33,18 +33,24 @@
    FROM jsonb_each_text(original)
   WHERE key IN ('query', 'partial_query') AND masks -> 'query' <> '{}')
 
--- name: shown_request
--- with: timeline
--- The column request of a receipt or a variant, for output, with masks in place of credentials. Its member "original"
+-- name: masked_request
+-- A part: the column request of a receipt or a variant, with the masks in place of credentials. Its member "original"
 -- keeps a provider's JWT if forwards cannot renew it. Such a token may still be valid, for any body, so it is masked
 -- too. webhook_call does the same for handlers.
-(SELECT request
+(request
         || (SELECT coalesce(jsonb_object_agg(key, coalesce(request -> key, '{}') || value), '{}')
               FROM jsonb_each(masks) WHERE value <> '{}')
         || CASE WHEN original IS NULL THEN '{}'
                 ELSE jsonb_build_object('original', regexp_replace(
                      (original - '{masked,credentials}'::text[] || :masked_query_strings)::text,
                      'e(?:yJ|yA|w[ok0])[[:alnum:]_-]{8,}(?:(?:[.]|%2[Ee])[[:alnum:]_-]+){2}',
-                     '********', 'g')::jsonb) END
+                     '********', 'g')::jsonb) END)
+
+-- name: shown_request
+-- with: timeline
+(SELECT :masked_request
    FROM (SELECT CASE WHEN $for_json THEN :forward_only_masks ELSE :credential_masks END,
                 request -> 'original' OFFSET 0) AS parts (masks, original))
+
+-- name: exported_request
+(SELECT :masked_request FROM (SELECT :forward_only_masks, request -> 'original' OFFSET 0) AS parts (masks, original))

@@ -68,6 +68,7 @@ ROWS = [
     Row("export --format csv", COPY_RECEIPTS),
     Row("/export?format=csv", COPY_RECEIPTS),
     Row("export --payloads", COPY_PAYLOADS),
+    Row("export --payloads --follow --since 1000d --until 1s", COPY_PAYLOADS),  # all stored events, after a pause of 0.5 s
     Row("export --state dead-lettered"),
     Row("export --failed"),
 

@@ -31,6 +31,21 @@ enum status signer_init(struct signer *signer, const char *provider, const char 
  * first endpoint. */
 enum status signer_of(struct signer *signer, const char *provider, const char *secret,
                       const char *endpoint, const char *config) MUST_CHECK;
+/* What a command line says about the signer. Any member may be NULL. */
+struct signer_options {
+    const char *provider, *endpoint, *config;
+    const char *secret; /* from signer_read_secret */
+};
+/* Appends the value of --secret: the secret itself, or what file:PATH or env:NAME holds. */
+enum status signer_read_secret(const char *written, struct buf *text) MUST_CHECK;
+/* Like signer_init. */
+enum status signer_open(struct signer *signer, const struct signer_options *options) MUST_CHECK;
+/* The same for an event that another installation has received from a provider, at an endpoint. It
+ * takes the provider's endpoint of that name, or else its first. A signature that only the provider
+ * can make is no obstacle, because the event has one. ST_REFUSED: the options or the configuration
+ * are for other providers. */
+enum status signer_for_export(struct signer *signer, const struct signer_options *options,
+                              const char *provider, const char *endpoint) MUST_CHECK;
 /* Fails, with the reason on stderr, if the endpoint has no secret to sign with. */
 enum status signer_check(const struct conf_endpoint *e) MUST_CHECK;
 /* Loads a known provider's event format, without a secret. */

@@ -15,6 +15,7 @@ struct trial_key {
     struct secrets secrets;               /* sign the key; borrowed */
     const struct conf *conf;              /* whose secrets the route may quote; may be NULL */
     const struct conf_endpoint *endpoint; /* for whose forward the route stands; may be NULL */
+    const char **last_verdict;            /* of a series, which reports only changes; may be NULL */
     bool rollback;                        /* the application must roll back */
     char key[FORWARD_KEY_LEN + 1];        /* of the last request */
 };

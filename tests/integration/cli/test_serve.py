@@ -1,5 +1,7 @@
 """hookonce serve, with the real lighttpd and PostgreSQL. The container's and the demo's tests cover its other options."""
 import base64
+import hmac
+import json
 import os
 import pathlib
 import re
@@ -44,6 +46,26 @@ class Serve(ServeCase):
         self.assertEqual([pid for pid in parts if process_tree.status(pid)], [])
         self.assertNotIn(secret, self.serve.output)
         self.says(3, "no configuration", "list")
+
+    @hook.long
+    def test_several_providers_get_the_events_of_an_export(self):
+        self.start(*STRIPE, "--forward", self.application.url + "/stripe", "--secret", hook.SECRET,
+                   "--provider", "github", "--forward", self.application.url + "/github", "--database", self.db.url)
+        generated = self.shown(r"^endpoint .*/webhooks/stripe\nforward .*/stripe\nendpoint .*/webhooks/github\nsecret +(\w+)\nforward .*/github$")[1]
+        records = [{"received_at": "2026-01-01T00:00:00Z", "provider": provider, "endpoint": "live", "event_id": "evt_1", "event_type": kind,
+                    "payload": {"id": "evt_1", "type": kind}} for provider, kind in (("github", "push"), ("stripe", "a.b"))]
+        pathlib.Path(self.user.home, "events.jsonl").write_text("".join(json.dumps(record) + "\n" for record in records))
+        self.says(0, '200 {"outcome":"accepted"} push evt_1\n200 {"outcome":"accepted"} a.b evt_1\n', "send", "events.jsonl")
+        hook.wait_for(lambda: len(self.application.requests) == 2, hook.PATIENCE)
+        github, stripe = sorted(self.application.requests, key=lambda request: request.path)
+        self.assertEqual(github.headers["X-Hub-Signature-256"], "sha256=" + hmac.new(generated.encode(), github.body, "sha256").hexdigest())
+        signature = stripe.headers["Stripe-Signature"]
+        self.assertEqual(signature, hook.sign(stripe.body, hook.SECRET, signature[2:].split(",")[0]))
+
+    def test_an_option_must_belong_to_one_provider(self):
+        self.says(2, "write --forward after the --provider", "serve", "--forward", self.application.url, *STRIPE, "--provider", "github")
+        self.says(2, "--provider stripe is given twice", "serve", *STRIPE, *STRIPE)
+        self.says(2, "--once needs --forward URL", "serve", *STRIPE, "--forward", self.application.url, "--provider", "github", "--once")
 
     @hook.long
     def test_forward_off(self):

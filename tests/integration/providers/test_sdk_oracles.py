@@ -233,6 +233,21 @@ class SdkOracles(every_sender.Case, Forward):
         self.assertEqual({provider: why for provider, why in rejected.items() if provider not in self.named}, {})
         self.assertEqual(set(rejected), self.named)
 
+    def test_sdks_accept_an_export_with_the_local_secret(self):
+        """A provider's own signature is passed on, so its key stays the same."""
+        self.named, rejected = set(), {}
+        forwards = list(self.forward_all({sender.name: self.forwarding_section(sender) for sender in self.senders}, "exported", HOUR))
+        for sender in {sender.name: sender for sender, _ in forwards if sender.provider not in self.named | {"sns"}}.values():
+            path, url, began = pathlib.Path(self.dir, "events.jsonl"), "%s/%s" % (self.app.url, sender.name), int(time.time())
+            path.write_text(self.cli("export", "--payloads", "--endpoint", sender.name))
+            secret = setting(sender, "secret") if sender.name in presets.PUBLIC else other_secret(sender)
+            del self.app.requests[:]
+            code, _, err = presets.run("send", "--secret=" + secret, "--url", url, str(path))
+            self.assertEqual((code, len(self.app.requests)), (0, sum(each is sender for each, _ in forwards)), (sender.name, err))
+            for call in self.app.requests:
+                rejected.update(self.rejections(sender, {**self.arrived(sender, began, call), "url": url, "secret": secret}))
+        self.assertEqual(rejected, {})
+
     def test_sendgrid_accepts_a_whole_list_an_hour_late(self):
         self.named, self.senders = set(), [sender for sender in self.senders if sender.name == "sendgrid"]
         (sender, request), = self.forward_all({"sendgrid": self.forwarding_section(self.senders[0]) + "each = off\n"}, "whole", HOUR)
