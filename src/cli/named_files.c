@@ -172,7 +172,7 @@ static int check_path(const struct request *request, struct service service)
     return 0;
 }
 
-static void answer_read(int socket, const char *path)
+static void respond_with_file(int socket, const char *path)
 {
     SCOPED_FD fd = open(path, O_RDONLY | O_NOCTTY);
 
@@ -181,8 +181,8 @@ static void answer_read(int socket, const char *path)
 
 /* out: the one output that the helper writes. It has a path once it is begun, and a descriptor
  * until it is finished. */
-static void answer(int socket, const struct request *request, struct service service,
-                   struct named_output *out)
+static void respond(int socket, const struct request *request, struct service service,
+                    struct named_output *out)
 {
     const enum operation op = request->operation;
     int error = op == READ || op == CREATE ? check_path(request, service) : 0;
@@ -190,7 +190,7 @@ static void answer(int socket, const struct request *request, struct service ser
     if (error != 0) {
         send_reply(socket, error, -1);
     } else if (op == READ) {
-        answer_read(socket, request->path);
+        respond_with_file(socket, request->path);
     } else if (op == CREATE && out->path == NULL) {
         out->path = named.output;
         error = create_partial(out) ? 0 : errno;
@@ -212,7 +212,7 @@ static void serve(int socket, struct service service)
 
     while (recv(socket, &request, sizeof(request), 0) == (ssize_t)sizeof(request)) {
         request.path[sizeof(request.path) - 1] = '\0';
-        answer(socket, &request, service, &out);
+        respond(socket, &request, service, &out);
     }
     if (out.fd >= 0)
         finish_partial(&out, false);

@@ -38,7 +38,7 @@ MUTANTS = {
          ["dashboard/test_dashboard_actions.py::Actions::test_asks_again"]),
         ("an older page exports only the rest of its filter", [("src/dashboard/events.c", "{.filter = *filter}", "{.filter = *rest}")],
          ["dashboard/test_filters.py::Pages::test_every_page_exports_and_retries_the_whole_filter"]),
-        ("a date with a month's name is read as UTC", [("src/dashboard/fields.c", "has_zone && !names_local_zone", "!names_local_zone")],
+        ("a date with a month's name is read as UTC", [("src/cli/moment.c", "        p->day = DAY_DATE;", "        p->day = DAY_DATE, p->has_offset = !year_leads;")],
          ["dashboard/test_filters.py::Times::test_exports_and_actions_read_it_alike"]),
         ("a named event is retried despite a warning", [("src/dashboard/action.c", "(d->warns || !d->named)", "!d->named")],
          ["dashboard/test_warnings.py::Warnings::test_retry_that_may_repeat"]),

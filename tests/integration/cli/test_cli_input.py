@@ -65,7 +65,7 @@ class Typed(HandsCase):
         keys = self.hookonce("config", "keys").stdout
         defaults = re.findall(r"^(\w+), in (?:\[endpoint|a section).*\n(?:  .*\n)*?  default: (\S+)", keys, re.M)
         self.assertLessEqual({("once", "auto"), ("account", "any"), ("timeout", "60s")}, set(defaults))
-        in_effect = dict(re.findall(r"^(\w+) = (\S+)", self.hookonce("config").stdout.replace(" = 1m", " = 60s"), re.M))
+        in_effect = dict(re.findall(r"^(\w+) = (\S+)", self.hookonce("config").stdout.replace(" = 60000ms", " = 60s"), re.M))
         self.assertEqual([(key, value) for key, value in defaults if in_effect.get(key, value) != value], [])
 
     @hook.slow
