@@ -1,10 +1,12 @@
 /* erase.h: removes a word, such as a customer's id or e-mail address, from all stored content.
+ * If the word is the own address of exactly one customer, that customer's other events go too.
  * erase_scan changes nothing and returns a plan; erase_apply changes only the records of that plan.
  * No transaction is open on entry or return, and both set the session's deadline themselves. */
 #ifndef HOOKONCE_ADMIN_ERASE_H
 #define HOOKONCE_ADMIN_ERASE_H
 
 #include "admin/audit.h"
+#include "admin/customers.h"
 #include "admin/word_pattern.h"
 #include "conf/conf.h"
 
@@ -24,7 +26,8 @@ enum erase_verdict {
     ERASE_UNCERTAIN,  /* part of a value, or a short number: selected only by its field */
     ERASE_SHARED,     /* a spool file that may hold other events */
     ERASE_KEY,        /* needed to recognise duplicates */
-    ERASE_BOOKED,     /* invoices and the ledger */
+    ERASE_MENTION,    /* has the id of the address's customer, but is not that customer's */
+    ERASE_BOOKED,     /* an invoice's or an account's id in the ledger */
     ERASE_UNREADABLE, /* not searched: the role may not read the table; has no count */
     ERASE_VERDICTS
 };
@@ -39,16 +42,20 @@ struct erase_match {
 
 struct erase_plan {
     int64_t records[ERASE_VERDICTS];
-    int64_t discarded; /* selected records that are unprocessed */
+    int64_t discarded;          /* selected records that are unprocessed */
+    struct customers customers; /* those whose own address the word is; empty after a rescan */
+    const struct customers *followed; /* the one whose events are included; NULL: none */
+    bool skipped_table;               /* the role could not read one */
     /* Private. */
     struct erase_filter filter;
     const struct conf *conf;
     struct word_pattern pattern;
+    struct word_pattern id_pattern; /* for the followed id, if no other text would have it */
+    struct buf either;              /* both patterns' "anywhere" */
     struct buf matches, batches, files;
     /* What erase_rescan needs. */
     char server[40];       /* when the database server started */
     char horizon[16];      /* all earlier transactions had ended before the scan */
-    bool skipped_table;    /* the role could not read one */
     struct buf key_hashes; /* of the rows that may contain the word, each after a space */
     const struct erase_plan *earlier; /* NULL: the scan reads all content */
 };
@@ -58,7 +65,8 @@ struct erase_plan {
 enum status erase_scan(struct db *db, const struct conf *conf, const struct erase_filter *filter,
                        struct erase_plan *plan) MUST_CHECK;
 /* Returns what erase_scan would return now with the arguments of an earlier plan. It is faster,
- * because it skips the content of rows that did not have the word then, and have not changed. */
+ * because it skips the content of rows that did not have the word then, and have not changed. It
+ * follows the same customer, whose address may be gone. The earlier plan must outlive this one. */
 enum status erase_rescan(struct db *db, const struct erase_plan *earlier,
                          struct erase_plan *plan) MUST_CHECK;
 /* Returns match number n; NULL after the last one. */

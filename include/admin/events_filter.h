@@ -29,6 +29,8 @@ struct events_filter {
     char when[EVENTS_WHEN_MAX];
     /* The keys that events_search has found. Without them, a word matches nothing. */
     const char *found;
+    /* The customers whose address the word is. events_search looks them up if this is NULL. */
+    const char *customers;
 };
 
 /* Adds a condition that is written as a forward's "when". Returns NULL, or what is wrong with it,
@@ -44,8 +46,8 @@ bool events_filter_is_empty(const struct events_filter *filter) MUST_CHECK;
 bool events_filter_reads_payloads(const struct events_filter *filter) MUST_CHECK;
 
 /* Searches the filter's period for its word, if it has one, and adds the matches to filter->found.
- * That points into *keys, which must be NULL or from the previous call, and which the caller frees.
- * The caller has begun a transaction with view_begin. */
+ * That and filter->customers point into *keys, which must be NULL or from the previous call, and
+ * which the caller frees. The caller has begun a transaction with view_begin. */
 enum status events_search(struct db *db, struct events_filter *filter,
                           struct db_rows **keys) MUST_CHECK;
 

@@ -38,9 +38,15 @@ extern const struct view_column export_columns[EXPORT_COLUMNS];
 /* Returns how many of these columns a row has. */
 int export_columns_count(bool payloads);
 
+/* What the presets say about an event: its customer, object, amount and currency. In a row they
+ * follow all other columns, whose positions therefore do not depend on them. */
+enum { EXPORT_FIELDS = 4 };
+extern const struct view_column export_field_columns[EXPORT_FIELDS];
+
 struct export_query {
     struct events_filter filter;
     bool payloads;
+    bool fields; /* export_write and export_follow set it for their format */
 };
 
 /* A status other than ST_OK from either function ends the scan. */
@@ -58,6 +64,7 @@ struct export_format {
     const char *media_type;
     void (*header)(bool payloads, struct buf *out); /* may be NULL */
     void (*record)(const struct db_rows *rows, int row, bool payloads, struct buf *out);
+    bool has_fields;
 };
 
 extern const struct export_format export_jsonl, export_csv, export_excel;

@@ -1,8 +1,8 @@
 /* preset.h: the providers that the configuration knows by name. Each is a file,
  * src/conf/presets/NAME.conf, which the build compiles into a struct preset. A file has lines of
  * KEY = VALUE; an indented line continues the one before, and # at the start makes a comment. The
- * keys are the members of struct preset (sources is written source) and the endpoint keys of
- * hookonce.conf(5). Owns nothing; all texts are constants.
+ * keys are the members of struct preset (sources is written source), those of preset_fields.h, and
+ * the endpoint keys of hookonce.conf(5). Owns nothing; all texts are constants.
  *
  * Four kinds of comment record what a forward changes, each with its source: "# Response:" what
  * the provider does with a response's status, body and time; "# Expires:" what in the request

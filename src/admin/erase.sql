@@ -2,10 +2,11 @@
 -- struct erase_store and struct erase_column that a statement runs for.
 
 -- The word's patterns (admin/word_pattern.h). The conditions that erase_stores.c supplies refer to them as parts.
+-- $anywhere also matches the id of the customer whose address the word is, if that id is searched for.
 -- set: erase_patterns $delimited $anywhere
 
 -- chosen: store_table store_key store_endpoint store_unprocessed store_has_content store_source store_cells store_may_match
--- chosen: store_xmin column_name column_rewrite
+-- chosen: store_customer store_xmin column_name column_rewrite
 
 -- name: erase_delimited
 -- with: erase_patterns
@@ -24,11 +25,17 @@ SELECT extract(epoch FROM pg_postmaster_start_time()), pg_snapshot_xmin(pg_curre
 -- A part: a short stand-in for a row's key. A collision only makes a second scan read one more row.
 hashtext(ROW(:store_key)::text)
 
+-- name: erase_customer
+-- The key of the customer whose event the row v is.
+(SELECT :fields_customer_key FROM (SELECT v.provider, v.endpoint, v.event_type, v.payload) AS f)
+
 -- name: erase_match
 -- with: erase_patterns
 -- Finds a word in one table, and decides what happens to each match.
 --   $unprocessed  include unprocessed rows
 --   $receipts     the selected receipts, as lines of JSON
+--   $customers    the keys of the one customer whose own address the word is; or null
+--   $id_delimited the pattern of that customer's id; null if the id could mean something else
 --   $horizon      the result of erase_horizon before an earlier scan
 --   $key_hashes   the rows in which that scan may have found the word
 -- :store_xmin is the transaction that wrote the row v. If it is null, the earlier scan is not used.
@@ -47,28 +54,31 @@ WITH RECURSIVE selected_keys AS (
           UNION
           SELECT provider, endpoint, event_id FROM webhook_inbox WHERE erased_at IS NOT NULL) AS receipts,
          unnest(ARRAY[concat_ws(' ', provider, endpoint, event_id), 'webhook:' || event_id]) AS name
-), candidates (key, key_hash, endpoint, unprocessed, has_content, source, name, treatment, value) AS MATERIALIZED (
-  -- A row for each column of each record that may contain the word, or that derives from an erased receipt.
+), candidates (key, key_hash, endpoint, unprocessed, has_content, source, of_customer, name, treatment, value) AS MATERIALIZED (
+  -- A row for each column of each record that may contain the word, is the customer's, or derives from an erased receipt.
   -- A row that is unchanged since an earlier scan can contain the word only if it did then. Every UPDATE changes xmin.
   -- The inner SELECT hides the number of hashes, so that PostgreSQL puts them into a hash table however many they are.
   SELECT (SELECT to_jsonb(k.*) FROM (SELECT :store_key) AS k), :erase_key_hash, (:store_endpoint)::text,
-         (:store_unprocessed)::boolean, (:store_has_content)::boolean, (:store_source)::text, cells.*
+         (:store_unprocessed)::boolean, (:store_has_content)::boolean, (:store_source)::text,
+         $customers IS NOT NULL AND (:store_customer)::text = ANY ($customers::text[]), cells.*
     FROM :store_table AS v, LATERAL (VALUES :store_cells) AS cells
    WHERE cells.column3 IS NOT NULL
      AND CASE WHEN (:store_source) IS NOT NULL THEN true
               WHEN age(:store_xmin) > age($horizon::xid)
-              THEN :erase_key_hash IN (SELECT unnest((SELECT string_to_array(ltrim($key_hashes), ' ')::int[]))) AND (:store_may_match)
+              THEN :erase_key_hash IN (SELECT unnest((SELECT string_to_array(ltrim($key_hashes), ' ')::int[])))
+              WHEN $customers IS NOT NULL AND (:store_customer)::text = ANY ($customers::text[]) THEN true
               ELSE :store_may_match END
 ), nodes AS (
   -- Descends into the JSON members and elements that may contain the word, and notes their paths.
-  SELECT key, coalesce(endpoint, source) AS endpoint, unprocessed, has_content, name, treatment,
+  SELECT key, coalesce(endpoint, source) AS endpoint, unprocessed, has_content,
+         of_customer IS TRUE OR source IS NOT NULL AS is_own, name, treatment,
          -- A short number may be a quantity or an amount, unless it is in a member that is known to hold an id.
          -- A search matches it anywhere, which would be too much for an erasure.
          CASE WHEN $word !~ '^[0-9]{1,6}$' THEN true ELSE name = 'payload' AND $word = ANY (hookonce_words(value)) END AS is_id,
          nullif(name, 'payload') AS field, value
     FROM candidates
   UNION ALL
-  SELECT key, endpoint, unprocessed, has_content, name, treatment, is_id,
+  SELECT key, endpoint, unprocessed, has_content, is_own, name, treatment, is_id,
          nullif(left(concat_ws('.', field, CASE WHEN member ~* $delimited THEN '*' ELSE translate(member, ',', '_') END), 120), ''), child
     FROM nodes, LATERAL (
            SELECT m.key, unnest(ARRAY[m.value, to_jsonb(m.key)])
@@ -79,7 +89,7 @@ WITH RECURSIVE selected_keys AS (
    WHERE child::text ~* $anywhere
 ), matches AS (
   -- A match is certain if the word is an e-mail address, an id in a text, or a whole value.
-  SELECT key, endpoint, unprocessed, name, coalesce(field, name) AS field,
+  SELECT key, endpoint, unprocessed, name, coalesce(field, name) AS field, name AS rewritten,
          CASE WHEN treatment = 'event_id' AND NOT (has_content AND ($is_address OR string = $word)) THEN 'key'
               WHEN treatment = 'message_key' AND NOT ($is_address AND string LIKE '%@%') THEN 'key'
               ELSE treatment END AS treatment,
@@ -89,11 +99,25 @@ WITH RECURSIVE selected_keys AS (
     FROM nodes, LATERAL (SELECT value #>> '{}') AS s (string)
    WHERE CASE WHEN jsonb_typeof(value) IN ('string', 'number') THEN string ~* $delimited END
   UNION ALL
-  SELECT key, source, unprocessed, name, '(event)', treatment, true
+  SELECT key, source, unprocessed, name, '(event)', name, treatment, true
     FROM candidates WHERE name = 'payload' AND has_content AND source IS NOT NULL
+  UNION ALL
+  SELECT key, endpoint, unprocessed, name, '(customer)', name, treatment, true
+    FROM candidates WHERE name = 'payload' AND of_customer
+  UNION ALL
+  -- The customer's id elsewhere. It is removed from texts, but never costs a record its content: that record may be about
+  -- somebody else, such as a customer whom this one has referred.
+  SELECT key, endpoint, unprocessed, name, coalesce(field, name), 'id:' || name,
+         CASE WHEN treatment = 'text' OR treatment = 'label' AND is_own THEN 'text'
+              WHEN treatment IN ('content', 'label') THEN 'mention'
+              ELSE 'key' END, true
+    FROM nodes
+   WHERE NOT (treatment = 'content' AND is_own)
+     AND CASE WHEN jsonb_typeof(value) = 'string' THEN value #>> '{}' ~* $id_delimited END
 ), classified AS (
   -- The numbers are those of enum erase_verdict.
   SELECT *, CASE WHEN treatment = 'key' THEN 6
+                 WHEN treatment = 'mention' THEN 7
                  WHEN (certain OR named) IS NOT TRUE THEN 4
                  WHEN NOT starts_with(coalesce(endpoint, '') || '/', $endpoint || '/') THEN 2
                  WHEN NOT named AND field <> '(event)' THEN 2
@@ -103,13 +127,15 @@ WITH RECURSIVE selected_keys AS (
     FROM matches, LATERAL (SELECT field = ANY (regexp_split_to_array($fields, ', *'))) AS f (named)
 ), verdicts AS (
   -- Blanking a record removes all of its content, including matches that were not selected themselves.
-  SELECT *, CASE WHEN treatment = 'content' AND bool_or(own_verdict = 0 AND treatment <> 'text') OVER (PARTITION BY key)
+  SELECT *, CASE WHEN (treatment = 'content' OR treatment = 'mention' AND name IN ('payload', 'raw_body', 'request'))
+                      AND bool_or(own_verdict = 0 AND treatment <> 'text') OVER (PARTITION BY key)
                  THEN 0 ELSE own_verdict END AS verdict
     FROM classified
 ), records AS (
   SELECT key, min(verdict) AS verdict, bool_or(unprocessed AND verdict = 0 AND treatment <> 'text') AS discarded,
          concat_ws(' ', min('blank') FILTER (WHERE verdict = 0 AND treatment <> 'text'),
-                   string_agg(DISTINCT name, ' ') FILTER (WHERE verdict = 0 AND treatment NOT IN ('content', 'event_id'))) AS changes
+                   string_agg(DISTINCT rewritten, ' ')
+                     FILTER (WHERE verdict = 0 AND treatment NOT IN ('content', 'event_id', 'mention'))) AS changes
     FROM verdicts GROUP BY key
 )
 SELECT verdict, count(DISTINCT key), coalesce(endpoint, '') AS endpoint, field, NULL AS changes, NULL AS keys,

@@ -26,6 +26,7 @@ struct erase_store {
     const char *unprocessed; /* SQL: still needed, so erased only with --unprocessed */
     const char *has_content; /* SQL: not blanked yet */
     const char *source;      /* SQL: the endpoint, if the row derives from an erased receipt */
+    const char *customer;    /* SQL: the key of the customer whose event the row is */
     /* Removes the content of rows; params are the set erase_rows of erase.sql. */
     enum status (*blank)(struct db *db, const struct db_params *params, int64_t *count);
     struct erase_column columns[ERASE_COLUMNS_MAX]; /* ends without a name */

@@ -1,5 +1,6 @@
 #include "admin/events_filter.h"
 
+#include "admin/customers.h"
 #include "admin/events_filter.sql.h"
 #include "admin/sql.h"
 #include "admin/word_pattern.h"
@@ -54,21 +55,28 @@ bool events_filter_reads_payloads(const struct events_filter *filter)
 
 enum status events_search(struct db *db, struct events_filter *filter, struct db_rows **keys)
 {
+    enum { FOUND, CUSTOMERS };
+    const char *known = filter->customers;
     SCOPED(word_pattern) pattern = {0};
+    SCOPED(customers) customers = {0};
     struct db_rows *rows;
 
     if (filter->word == NULL)
         return ST_OK;
     if (word_is_address(filter->word))
         TRY(word_pattern_init(&pattern, filter->word));
+    if (known == NULL)
+        TRY(customers_search(db, filter->word, NULL, NULL, &customers));
     TRY(sql_query(db,
                   SQL(events_search, .filters = EVENTS_FILTERS(filter), .word = TEXT(filter->word),
                       .anywhere = TEXT(pattern.anywhere.data),
-                      .delimited = TEXT(pattern.delimited.data)),
+                      .delimited = TEXT(pattern.delimited.data),
+                      .customers = TEXT(known != NULL ? known : customers.keys)),
                   &rows));
     db_rows_free(*keys);
     *keys = rows;
-    filter->found = db_value(rows, 0, DB_ONLY_COLUMN);
+    filter->found = db_value(rows, 0, FOUND);
+    filter->customers = db_value(rows, 0, CUSTOMERS);
     return ST_OK;
 }
 

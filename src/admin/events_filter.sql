@@ -3,11 +3,12 @@
 -- name: events_search
 -- with: filters
 -- Returns the keys $found, together with those of the period's events whose id begins with the $word, or that contain it.
--- $anywhere and $delimited are the word's patterns if it is an e-mail address. To avoid comparing every id, the statement
--- first looks into the primary key for any id with that prefix, as step 2 of search.sql does.
+-- $anywhere and $delimited are the word's patterns if it is an e-mail address. $customers are those whose address it is;
+-- they are returned too, for the next period. To avoid comparing every id, the statement first looks into the primary key
+-- for any id with that prefix, as step 2 of search.sql does.
 WITH search AS NOT MATERIALIZED (
-  SELECT $word::text AS word, $anywhere::text AS anywhere, $delimited::text AS delimited, NULL::int AS most,
-         $period::tstzrange AS times, false AS whole_index
+  SELECT $word::text AS word, $anywhere::text AS anywhere, $delimited::text AS delimited,
+         nullif($customers, '{}')::text[] AS customers, NULL::int AS most, $period::tstzrange AS times, false AS whole_index
 ), :search_hits, keys AS MATERIALIZED (
   SELECT provider, endpoint, event_id FROM webhook_inbox
    WHERE starts_with(event_id, $word) AND :period_filter
@@ -19,7 +20,7 @@ WITH search AS NOT MATERIALIZED (
   UNION ALL
   SELECT k.* FROM hits, unnest(providers, endpoints, ids) AS k
 )
-SELECT ARRAY(SELECT :event_key FROM keys UNION SELECT unnest($found::text[]))
+SELECT ARRAY(SELECT :event_key FROM keys UNION SELECT unnest($found::text[])), coalesce($customers, '{}')
 
 -- name: events_near_types
 -- with: filters

@@ -2,7 +2,7 @@
 
 -- import: admin/sql_parts.sql
 
--- chosen: select_columns failure_hint join_payloads
+-- chosen: select_columns failure_hint join_payloads join_fields
 
 -- name: export_cursor
 -- with: filters
@@ -17,11 +17,21 @@ DECLARE hookonce_export NO SCROLL CURSOR FOR
                LATERAL :event_of_receipt AS e
          WHERE :events_matching) AS e
        :join_payloads
+       :join_fields
  ORDER BY received_at, event_id, endpoint, provider
 
 -- name: export_payloads
 CROSS JOIN LATERAL (SELECT payload, raw_body, request, purged_digest FROM webhook_inbox
                      WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id) OFFSET 0) AS body
+
+-- name: export_may_read_payloads
+SELECT has_column_privilege('webhook_inbox', 'payload', 'SELECT')::int
+
+-- name: export_fields
+LEFT JOIN LATERAL :fields_of_event AS fields ON true
+
+-- name: export_fields_unknown
+CROSS JOIN (SELECT NULL::text, NULL::text, NULL::numeric, NULL::text) AS fields (customer, object, amount, currency)
 
 -- name: export_period_end
 -- with: filters

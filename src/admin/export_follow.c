@@ -209,6 +209,7 @@ enum status export_follower_start(struct export_follower *f)
 {
     TRY(tail_poll(f->tail));
     f->started = true;
+    f->query.fields = f->output->format->has_fields;
     if (f->output->format->header != NULL)
         f->output->format->header(f->query.payloads, &f->pending);
     return flush(f);

@@ -1,8 +1,10 @@
 /* Writes records as JSON Lines and as CSV (RFC 4180). */
 #include "admin/export.h"
+#include "common/clock.h"
 #include "common/jsonbuild.h"
 
 #include <string.h>
+#include <time.h>
 
 enum { SPREADSHEET_DIGITS = 15 };
 
@@ -90,6 +92,8 @@ static void csv_header(bool payloads, struct buf *out)
 {
     for (int i = 0; i < export_columns_count(payloads); i++)
         buf_format(out, "%s\"%s\"", i == 0 ? "" : ",", export_columns[i].name);
+    for (int i = 0; i < EXPORT_FIELDS; i++)
+        buf_format(out, ",\"%s\"", export_field_columns[i].name);
     buf_text(out, "\r\n");
 }
 
@@ -100,25 +104,58 @@ static void excel_header(bool payloads, struct buf *out)
     csv_header(payloads, out);
 }
 
+/* Appends a time in the local zone, in which filters are typed and lists are shown, so that a day's
+ * rows have that day's date. The offset keeps it exact: 2027-01-04T00:30:00+01:00. */
+static void csv_time(const char *utc, struct buf *out)
+{
+    char local[sizeof("2027-01-04T00:30:00+0100")];
+    int64_t seconds = 0;
+    struct tm tm;
+
+    if (!clock_read(utc, strlen(utc), &seconds) || localtime_r(&(time_t){seconds}, &tm) == NULL ||
+        strftime(local, sizeof(local), "%Y-%m-%dT%H:%M:%S%z", &tm) != sizeof(local) - 1 ||
+        strstr(local, "+0000") != NULL) {
+        csv_text(utc, false, out);
+    } else {
+        const int to_minutes = (int)strlen("2027-01-04T00:30:00+01");
+
+        buf_format(out, "\"%.*s:%s\"", to_minutes, local, local + to_minutes);
+    }
+}
+
+static void csv_cell(const char *value, enum view_kind kind, struct buf *out)
+{
+    if (value == NULL)
+        return;
+    if (kind == VIEW_NUMBER)
+        buf_text(out, value);
+    else if (kind == VIEW_TIME)
+        csv_time(value, out);
+    else
+        csv_text(value, kind == VIEW_JSON, out);
+}
+
 static void csv_record(const struct db_rows *rows, int row, bool payloads, struct buf *out)
 {
-    for (int i = 0; i < export_columns_count(payloads); i++) {
-        const char *value = db_value(rows, row, i);
+    const int count = export_columns_count(payloads);
+
+    for (int i = 0; i < count + EXPORT_FIELDS; i++) {
+        const struct view_column *column =
+            i < count ? &export_columns[i] : &export_field_columns[i - count];
 
         if (i > 0)
             buf_text(out, ",");
-        if (value != NULL && export_columns[i].kind == VIEW_NUMBER)
-            buf_text(out, value);
-        else if (value != NULL)
-            csv_text(value, export_columns[i].kind == VIEW_JSON, out);
+        csv_cell(db_value(rows, row, i), column->kind, out);
     }
     buf_text(out, "\r\n");
 }
 
-const struct export_format export_jsonl = {"jsonl", "application/x-ndjson", NULL, jsonl_record};
-const struct export_format export_csv = {"csv", "text/csv; charset=utf-8", csv_header, csv_record};
+const struct export_format export_jsonl = {"jsonl", "application/x-ndjson", NULL, jsonl_record,
+                                           .has_fields = false};
+const struct export_format export_csv = {"csv", "text/csv; charset=utf-8", csv_header, csv_record,
+                                         .has_fields = true};
 const struct export_format export_excel = {"csv", "text/csv; charset=utf-8", excel_header,
-                                           csv_record};
+                                           csv_record, .has_fields = true};
 
 const struct export_format *export_find_format(const char *name)
 {

@@ -14,15 +14,52 @@ function quoted(text,    out, c, i) {
     return text == "" ? "NULL" : "\"" out "\""
 }
 
+function preset_name(    name) {
+    name = file
+    gsub(/^.*\/|\.conf$/, "", name)
+    return name
+}
+
+# Adds a line of include/conf/preset_fields.h to its table. The types and paths become SQL, so only plain ones pass.
+function add_field_rule(key, value,    at, types) {
+    if (value ~ /^for /) {
+        at = index(value, " use ")
+        types = substr(value, 5, at - 5)
+        value = substr(value, at + 5)
+        if ((types " ") !~ /^([A-Za-z0-9_.\/-]+\*? )+$/)
+            fail(key " has an invalid event type")
+    }
+    if ((value " ") !~ /^(body:[A-Za-z0-9_]+(\.[A-Za-z0-9_]+)* )+$/)
+        fail(key " must be body:PATH ..., or for TYPE ... use body:PATH ...")
+    if (row[key] == "for all")
+        fail(key " has a line after the one for all types")
+    row[key] = types == "" ? "for all" : "for some"
+    gsub(/body:/, "", value)
+    field_rules = field_rules "    {" quoted(preset_name()) ", PRESET_" toupper(key) ", " quoted(types) ", " quoted(value) "},\n"
+}
+
+function check_fields() {
+    if (row["customer_email"] != "" && row["customer"] == "")
+        fail("customer_email needs customer")
+    if ((row["amount"] != "") != (row["amount_unit"] != ""))
+        fail("amount and amount_unit need each other")
+    if (row["amount_unit"] !~ /^(major|cents|minor( [A-Z][A-Z][A-Z]=[0-9])*)?$/)
+        fail("amount_unit must be major, cents, or minor with any CODE=DECIMALS")
+    if (row["amount_unit"] != "")
+        amount_units = amount_units "    {" quoted(preset_name()) ", " quoted(row["amount_unit"]) "},\n"
+}
+
 function end_line(    at, key, value) {
     at = index(line, " = ")
     key = substr(line, 1, at - 1)
     value = substr(line, at + 3)
-    if (key ~ /^(title|payments|evidence|time_source|object_time|url_step|setup|note|forward_advice|not_signed|prompt|chosen_secret|success_text|order|related_by|listing_status|listed_ids|final_status|final_header|cloudevents|sometimes_unsigned|subaccounts|repeats_until_settled|retry_exception|fetched_singly|second_signature|companions|renew|other_headers|spellings|signature_list|ignores_age|renews_in_body)$/) {
+    if (key ~ /^(title|payments|amount_unit|evidence|time_source|object_time|url_step|setup|note|forward_advice|not_signed|prompt|chosen_secret|success_text|order|related_by|listing_status|listed_ids|final_status|final_header|cloudevents|sometimes_unsigned|subaccounts|repeats_until_settled|retry_exception|fetched_singly|second_signature|companions|renew|other_headers|spellings|signature_list|ignores_age|renews_in_body)$/) {
         if (key in row)
             fail(key " is given twice")
         row[key] = value
-    } else if (key == "source" || key == "details")
+    } else if (key ~ /^(customer|customer_email|object_id|amount|currency)$/)
+        add_field_rule(key, value)
+    else if (key == "source" || key == "details")
         row[key] = row[key] quoted(value) ", "
     else if (key == "yours")
         row[key] = row[key] value "\n"
@@ -33,10 +70,9 @@ function end_line(    at, key, value) {
     line = ""
 }
 
-function end_file(    name) {
+function end_file() {
     end_line()
-    name = file
-    gsub(/^.*\/|\.conf$/, "", name)
+    check_fields()
     if (row["title"] == "" || row["setup"] == "" || row["source"] == "")
         fail("title, setup and source are required")
     if (row["evidence"] !~ /^(program|sdk|signature|docs|third-party)$/)
@@ -68,7 +104,7 @@ function end_file(    name) {
         row["setup"] = row["url_step"] " (but if a shop's plugin serves the route, keep its URL); " row["setup"]
     }
     sub(/-/, "_", row["evidence"])
-    print "    {.name = " quoted(name) ", .title = " quoted(row["title"]) ","
+    print "    {.name = " quoted(preset_name()) ", .title = " quoted(row["title"]) ","
     print "     .payments = " (row["payments"] == "on") ","
     print "     .evidence = EVIDENCE_" toupper(row["evidence"]) ","
     print "     .sources = (const char *const[]){" row["source"] "NULL},"
@@ -105,7 +141,7 @@ function end_file(    name) {
     split("", row)
 }
 
-BEGIN { print "#include \"conf/preset.h\"\nstatic const struct preset table[] = {" }
+BEGIN { print "#include \"conf/preset.h\"\n#include \"conf/preset_fields.h\"\nstatic const struct preset table[] = {" }
 FNR == 1 && NR > 1 { end_file() }
 { file = FILENAME }
 /^#/ { next }
@@ -116,5 +152,7 @@ END {
     end_file()
     print "};\nconst struct preset *preset_at(size_t n)"
     print "{\n    return n < ARRAY_LEN(table) ? &table[n] : NULL;\n}"
+    print "const struct preset_field_rule preset_field_rules[] = {\n" field_rules "    {0}};"
+    print "const struct preset_amount_unit preset_amount_units[] = {\n" amount_units "    {0}};"
     exit failed
 }

@@ -189,13 +189,13 @@ class Find(HandsCase):
         """One customer is forgotten, and nobody else; the key and the books stay."""
         for n in range(4):
             self.assertAnswer(self.cgi(customer("evt_%d" % n, n % 2)), 200, "processed")
-        self.assertIn("2 records will be erased", self.run_("erase", "cus_1")[1])
+        self.assertIn("4 records will be erased", self.run_("erase", "cus_1")[1])
         self.db.sql("UPDATE webhook_inbox SET payload = jsonb_set(payload, '{data,object,receipt_email}', '\"\"')")
         self.assertEqual(self.run_("erase", "", "--yes")[0], 2)  # an unset variable of a script
         self.db.sql("UPDATE outbox SET published_at = now() WHERE idempotency_key LIKE 'webhook:evt_1:%'")
         code, out, err = self.run_("erase", "cus_1", "--yes", "--note", "asked on Monday")
         self.assertEqual((code, err), (0, ""))
-        self.assertIn("\n3 erased\n5 remaining\n  1 not processed or sent yet", out)
+        self.assertIn("\n5 erased\n1 remaining\n  1 not processed or sent yet", out)
         self.assertEqual(self.db.sql("SELECT event_id FROM webhook_inbox WHERE payload = '{}' ORDER BY 1"), [("evt_1",), ("evt_3",)])
         self.assertEqual(self.db.count("ledger_entries"), 4)
         self.assertAnswer(self.cgi(customer("evt_1", 1)), 200, "duplicate")
@@ -204,10 +204,11 @@ class Find(HandsCase):
         self.assertIn("1 not processed or sent yet", out)
         self.db.sql("UPDATE outbox SET published_at = 'infinity' WHERE payload <> '{}'")  # no sink takes them
         self.assertIn("1 record will be erased", self.run_("erase", "cus_1")[1])
-        self.assertIn("\n1 erased\n4 remaining\n  4 in invoices", self.ok("erase", "cus_1", "--yes"))
+        self.assertIn("\n1 erased\n0 remaining\n", self.ok("erase", "cus_1", "--yes"))
         self.assertEqual(self.db.sql("SELECT split_part(idempotency_key, ':', 2), payload = '{}' FROM outbox ORDER BY 1"),
                          [("evt_0", "f"), ("evt_1", "t"), ("evt_2", "f"), ("evt_3", "t")])
-        self.assertEqual(self.run_("erase", "cus_1", "--yes")[::2], (1, "hookonce: nothing was erased\n"))
+        self.assertEqual(self.run_("erase", "cus_1", "--yes")[::2], (1, "hookonce: nothing to erase: no record contains that word\n"))
+        self.assertEqual(self.db.sql("SELECT customer_id FROM invoices ORDER BY id"), [("cus_0",), ("[erased]",)] * 2)
         self.assertNotIn("cus_1", self.ok("log", "--json"))
 
 

@@ -156,7 +156,7 @@ class Roles(hook.Case):
         self.assertEqual(self.run_as(env, "purge"), "1 payloads redacted, 1 receipts deleted\n")
         self.run_as(env, "purge", "--resting", "1d", "--outbox", "0s", "--reviews", "0s")
         self.cgi(hook.paid("evt_3"))
-        self.assertRegex(self.run_as(env, "erase", "cus_1", "--yes"), r"\n1 erased\n2 remaining\n  2 in invoices .*\n$")
+        self.assertRegex(self.run_as(env, "erase", "cus_1", "--yes"), r"\n2 erased\n0 remaining\n$")
         self.assertDenied(env, "SELECT FROM ledger_entries", "UPDATE outbox SET attempts = 0", "INSERT INTO webhook_inbox SELECT * FROM webhook_inbox",
                           "UPDATE webhook_inbox SET attempts = 0")
 

@@ -1,0 +1,30 @@
+/* customers.h: finds the customers whose own e-mail address a word is, so that a search or an
+ * erasure can include their events without that address. It follows one step: from an event's field
+ * customer_email to the same event's field customer (conf/preset_fields.h).
+ * The caller has begun a transaction with view_begin. */
+#ifndef HOOKONCE_ADMIN_CUSTOMERS_H
+#define HOOKONCE_ADMIN_CUSTOMERS_H
+
+#include "postgres/db.h"
+
+/* The columns of the rows, of which there is one for each customer at each endpoint. */
+enum { CUSTOMERS_PROVIDER, CUSTOMERS_ENDPOINT, CUSTOMERS_ID };
+
+struct customers {
+    struct db_rows *rows; /* NULL: the word is no address */
+    const char *keys;     /* a text[] of :fields_customer_key; NULL: there is no customer */
+    bool several;         /* the rows differ in more than their endpoints */
+};
+
+/* For a search: uses the search index. since and until are times, or NULL or "" for no limit, and
+ * limit the receipts that are read because the index lacks them. customers_release must follow. */
+enum status customers_search(struct db *db, const char *word, const char *since, const char *until,
+                             struct customers *found) MUST_CHECK;
+/* For an erasure, which must not overlook a second customer: reads all receipts of the endpoint, or
+ * with NULL of all endpoints. customers_release must follow. */
+enum status customers_scan(struct db *db, const char *word, const char *endpoint,
+                           struct customers *found) MUST_CHECK;
+/* Legal on a zeroed struct. */
+void customers_release(struct customers *found);
+
+#endif
