@@ -1,5 +1,6 @@
 /* record.h: stores the results of attempts. A result is recorded under its lease's token, so a
- * dispatcher that has lost the lease changes nothing. Transactions and deadlines as in
+ * dispatcher that has lost the lease changes no delivery. If a skip has ended the lease, the
+ * message still gets the result. Transactions and deadlines as in
  * sink_queue.h. */
 #ifndef HOOKONCE_OUTBOX_RECORD_H
 #define HOOKONCE_OUTBOX_RECORD_H

@@ -115,6 +115,43 @@ SELECT
      UNION SELECT order_key FROM kept WHERE order_key IS NOT NULL AND state <> 'sending') AS ended HAVING count(*) > 0)
 -- include: db_ordinary_planning
 
+-- name: sink_queue_record_late
+-- Records the result of an attempt whose delivery an operator has skipped while it ran. A skip cannot recall a request, so
+-- a success makes the skipped message a delivered one. A failure goes into the history, and so does a success if the message
+-- has already been queued again. A redacted message keeps no response. Returns no row if the message is locked: try again.
+-- Otherwise returns whether the message has become a delivered one. $results has only this attempt.
+WITH given AS (
+  SELECT r.*, now() - $started_ms_ago * interval '1 millisecond' AS started_at
+    FROM jsonb_to_recordset($results) AS r (token bigint, id bigint, outcome text, result jsonb, error text)
+), message AS (
+  SELECT o.id, o.sink IS NOT NULL AS forward, o.redacted IS TRUE AS redacted, o.replayed_at >= given.started_at AS resent,
+         (o.skipped_at IS NOT NULL OR $sink = ANY (o.skipped_sinks)) AND ($sink = ANY (o.delivered_to)) IS NOT TRUE AS skipped
+    FROM given, outbox AS o WHERE o.id = given.id FOR NO KEY UPDATE OF o SKIP LOCKED
+), late AS (
+  SELECT given.*, forward, outcome = 'delivered' AND skipped IS TRUE AS delivers, response.*
+    FROM given, message, jsonb_to_record(coalesce(result, '{}')) AS response (echoed boolean, response text)
+   WHERE (skipped OR resent) AND NOT redacted
+), delivered AS (
+  UPDATE outbox AS o
+     SET delivered_to = o.delivered_to || $sink::text, skipped_sinks = nullif(array_remove(o.skipped_sinks, $sink), '{}')
+   WHERE o.id = (SELECT late.id FROM late WHERE delivers AND NOT forward)
+), forwarded AS (
+  UPDATE outbox AS o
+     SET delivered_to = ARRAY[$sink], skipped_sinks = NULL, skipped_at = NULL, published_at = now(), last_error = late.error,
+         confirmed_at = CASE WHEN late.echoed THEN now() END, response_status = nullif($status::integer, 0),
+         response_ms = $duration_ms, response = late.response
+    FROM late WHERE o.id = late.id AND late.delivers AND late.forward
+), remembered AS (
+  INSERT INTO hookonce_attempts (message_id, lease_token, at, attempt, duration_ms, status, sink, destination, error, delivered_at,
+                                 confirmed_at, marked)
+  SELECT id, token, started_at, $attempt, $duration_ms, nullif($status, 0), $sink, nullif($url, ''), coalesce(error, response, ''),
+         CASE WHEN outcome = 'delivered' AND error IS NULL THEN now() END, CASE WHEN echoed THEN now() END, false
+    FROM late WHERE NOT delivers OR error IS NOT NULL
+      ON CONFLICT DO NOTHING
+)
+SELECT EXISTS (SELECT FROM late WHERE delivers)
+ WHERE EXISTS (TABLE message) OR NOT EXISTS (SELECT FROM given, outbox AS o WHERE o.id = given.id)
+
 -- name: sink_queue_reject
 -- Stands in for a result that the database has refused, for example because of somebody's trigger or constraint.
 WITH rejected AS (
