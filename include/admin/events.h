@@ -43,7 +43,7 @@ enum status events_other_endpoints(struct db *db, const char *endpoint,
 enum events_action {
     EVENTS_RETRY,           /* failed and dead-lettered events; moves named pending ones */
     EVENTS_RETRY_IGNORED,   /* without a handler, or filtered out; skipped ones only by id */
-    EVENTS_REPLAY,          /* processed events */
+    EVENTS_REPLAY,          /* what was applied or delivered; by id also what was skipped */
     EVENTS_RETRY_OR_REPLAY, /* those of EVENTS_RETRY and of EVENTS_REPLAY */
     EVENTS_SKIP,            /* failed or held events, and failed requests; needs a note */
 };
@@ -65,6 +65,7 @@ struct events_change {
         const char *pending_ids;      /* an array of those that are named to be moved; NULL: none */
         int64_t replays; /* delivered forwards; a replay removes their mark and changes their key */
         int64_t superseded; /* finished ones that are left out, because of latest = on */
+        int64_t skipped;    /* left out by a replay, because it does not name their events */
         /* Private. */
         const struct conf *conf;
         struct db_rows *rows, *filtered;
@@ -86,7 +87,7 @@ enum status events_apply(struct db *db, const struct events_change *change, stru
 enum status events_write(struct db *db, const struct events_change *change, const char *note,
                          int64_t *changed) MUST_CHECK;
 /* Replays delivered forwards alone, in the caller's transaction, which audit_begin has begun with
- * CODE_REQUEUED. ids: an array of message ids. Adds the number of their events to *changed. */
+ * CODE_REPLAYED. ids: an array of message ids. Adds the number of their events to *changed. */
 enum status events_replay_forwards(struct db *db, const char *ids, int64_t *changed) MUST_CHECK;
 void events_change_release(struct events_change *change);
 

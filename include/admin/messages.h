@@ -57,6 +57,10 @@ extern const struct view messages_page_view, messages_forwards_page_view;
 enum status messages_list(struct db *db, const struct message_filter *filter,
                           const struct view *view, struct db_rows **rows) MUST_CHECK;
 
+/* Returns "EVENT to NAME" if the message with this key is a forward, and otherwise no row. The
+ * caller frees the rows. */
+enum status messages_name_forward(struct db *db, const char *key, struct db_rows **rows) MUST_CHECK;
+
 /* Lists the state of some messages for each of their sinks. */
 extern const struct view messages_deliveries_view;
 enum status messages_deliveries(struct db *db, const char *ids, struct db_rows **rows) MUST_CHECK;

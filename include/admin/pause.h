@@ -29,6 +29,7 @@ enum status pause_endpoint(struct db *db, const char *endpoint, struct actor *ac
 struct resume_result {
     int64_t changed;         /* 0: it was not paused */
     int64_t applied, failed; /* held events; failed ones are retried or dead-lettered as usual */
+    int64_t forwarding;      /* held events that now wait only for their forwards; not in applied */
     int64_t queued;          /* held events that were left to the workers */
     bool finished;           /* false: a stop was requested (stop.h), and the pause remains */
     bool paused_again;       /* by someone else, which stopped the resume */

@@ -21,6 +21,7 @@ struct sink_backlog {
     int64_t unsent; /* messages that the sink lacks, retrying and dead-lettered ones included */
     int64_t retrying;
     int64_t dead;
+    int64_t blocked;        /* behind an earlier message of their aggregate */
     int64_t oldest_seconds; /* of the oldest message that is neither dead-lettered nor blocked */
     /* The messages that only wait for their turn, without tests: their number, the longest wait and
      * the lowest id. */

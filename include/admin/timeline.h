@@ -12,7 +12,7 @@ enum {
     TIMELINE_EVENT,
     TIMELINE_TYPE,
     TIMELINE_STATE,
-    TIMELINE_SHOWN_STATE, /* for people: the same, or "not forwarded" */
+    TIMELINE_UNFORWARDED, /* not NULL: the site only forwards, and it is only in the ledger */
     TIMELINE_HOLD = 12,   /* why a forward is held; NULL: none is */
     TIMELINE_ERROR = 19,
     TIMELINE_STEPS = 25, /* for timeline_steps */
@@ -21,8 +21,12 @@ enum {
     TIMELINE_VARIANTS, /* for variants_describe */
     TIMELINE_SKIPPED,  /* the number of skipped forwards, which a retry of the event's id sends */
     TIMELINE_REDACTED,
-    TIMELINE_OF_FORWARD, /* a forward has given the event its state */
+    TIMELINE_FORWARD,    /* the forward that has given the event its state; NULL: its receipt has */
+    TIMELINE_HAS_EFFECT, /* some part of it was applied or delivered */
+    TIMELINE_BLOCKER,    /* the id of the event that blocks it; NULL: none does */
+    TIMELINE_BLOCKS,     /* how many later events its failure blocks, up to TIMELINE_BLOCKS_MAX */
 };
+enum { TIMELINE_BLOCKS_MAX = 1000 };
 
 /* The columns, for printing. */
 extern const struct view timeline_view;

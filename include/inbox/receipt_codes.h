@@ -14,5 +14,6 @@
 #define CODE_SKIPPED "given up"
 /* Begins the history entry of a retry, as CODE_SKIPPED begins that of a skip. */
 #define CODE_REQUEUED "given back"
+#define CODE_REPLAYED "replayed" /* and that of a replay */
 
 #endif

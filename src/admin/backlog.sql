@@ -25,15 +25,19 @@ WITH unsent AS MATERIALIZED (
          min(since) AS since, max(latest) AS latest, max(newest) AS newest, sum(fingerprint) AS fingerprint
     FROM unsent WHERE leads AND (state = STATE_DEAD OR event_state = STATE_RETRYING AND last_error IS NOT NULL AND NOT withheld)
    GROUP BY 1, 2, 3, 4
+), failing AS (
+  SELECT sink FROM unsent WHERE sink IS NOT NULL AND event_state IN (STATE_RETRYING, STATE_DEAD)
 ), by_sink AS (
   SELECT unnest(coalesce(replay_sinks, ARRAY[sink])) AS sink, aggregate_type, array_to_string(finished_sinks, ' ') AS finished_sinks,
          CASE WHEN NOT queued THEN event_type END AS event_type, sum(count) AS count,
          sum(count) FILTER (WHERE event_state = STATE_RETRYING) AS retrying, sum(count) FILTER (WHERE state = STATE_DEAD) AS dead,
          min(since) FILTER (WHERE state NOT IN (STATE_DEAD, STATE_BLOCKED)) AS since,
-         sum(count) FILTER (WHERE state = STATE_PENDING AND NOT test) AS pending,
-         min(since) FILTER (WHERE state = STATE_PENDING AND NOT test) AS pending_since,
-         min(first) FILTER (WHERE state = STATE_PENDING AND NOT test) AS first_pending
-    FROM unsent WHERE routing IS NULL GROUP BY unsent.sink, replay_sinks, 2, 3, 4
+         sum(count) FILTER (WHERE state = STATE_BLOCKED) AS blocked, sum(count) FILTER (WHERE awaits_turn) AS pending,
+         min(since) FILTER (WHERE awaits_turn) AS pending_since, min(first) FILTER (WHERE awaits_turn) AS first_pending
+    -- While nothing fails at its sink, a blocked delivery too only waits for its turn.
+    FROM unsent, LATERAL (SELECT NOT test AND (state = STATE_PENDING OR state = STATE_BLOCKED AND sink NOT IN (TABLE failing))
+                         ) AS turn (awaits_turn)
+   WHERE routing IS NULL GROUP BY unsent.sink, replay_sinks, 2, 3, 4
 ), by_routing AS (
   SELECT sink, withheld, sum(count) AS count, min(since) AS since, max(latest) AS latest
     FROM unsent WHERE queued AND NOT forward AND NOT test GROUP BY 1, 2
@@ -93,7 +97,8 @@ SELECT jsonb_strip_nulls(jsonb_build_object(
 -- routed yet, only the configuration can tell the sink, from the three columns after it.
 (SELECT * FROM jsonb_to_recordset($totals::jsonb -> 'sinks')
                AS totals (sink text, aggregate_type text, event_type text, finished_sinks text, count bigint, retrying bigint,
-                          dead bigint, since timestamptz, pending bigint, pending_since timestamptz, first_pending bigint))
+                          dead bigint, blocked bigint, since timestamptz, pending bigint, pending_since timestamptz,
+                          first_pending bigint))
 
 -- name: backlog_routed
 -- with: backlog

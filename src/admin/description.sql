@@ -78,6 +78,20 @@ SELECT count(*) FROM unnest($chosen::bigint[]) AS chosen (id) WHERE :message_sup
 SELECT count(DISTINCT message_id) FROM hookonce_queue
  WHERE message_id = ANY ($ids::bigint[]) AND state = 'withheld' AND coalesce(sink = split_part($sink, '/', 1), true)
 
+-- name: description_sending
+-- Counts the messages among $ids that are being sent to $sink, or to any sink if that is null.
+SELECT count(DISTINCT id) FROM unnest($ids::bigint[]) AS chosen (id),
+       LATERAL (SELECT sink, state FROM hookonce_queue_states WHERE message_id = id OFFSET 0) AS q
+ WHERE state = 'sending' AND coalesce(sink = split_part($sink, '/', 1), true)
+
+-- name: description_blockers
+-- The first few blocked forwards among those whose keys are the lines of $keys: their events, and the events that block them.
+SELECT source_event_id, blocker
+  FROM (SELECT o.id, o.source_event_id,
+               (SELECT :delivery_blocker FROM hookonce_queue_states AS d WHERE message_id = o.id) AS blocker
+          FROM outbox AS o WHERE o.idempotency_key = ANY (string_to_array($keys, E'\n')) AND o.sink IS NOT NULL) AS named
+ WHERE blocker IS NOT NULL ORDER BY id LIMIT 3
+
 -- name: description_given_key
 -- The provider, the endpoint and the event id in given.key, which is an :event_key.
 (split_part(given.key, ' ', 1), split_part(given.key, ' ', 2), substring(given.key FROM '^[^ ]* [^ ]* (.*)'))
@@ -101,12 +115,12 @@ SELECT string_agg(DISTINCT endpoint, ', ' ORDER BY endpoint)
 -- name: description_error
 -- An error whose cause has the key $cause, from the first of the events $keys or of the messages $ids.
 SELECT last_error FROM unnest(($keys::text[])[:20]) AS given (key), LATERAL (
-       SELECT endpoint, last_error FROM webhook_inbox
+       SELECT endpoint, last_error, test FROM webhook_inbox
         WHERE (provider, endpoint, event_id) = :description_given_key
        OFFSET 0) AS receipt
  WHERE $cause IN (:receipt_cause, :receipt_broad_cause)
 UNION ALL
-SELECT last_error FROM hookonce_queue
+SELECT last_error FROM hookonce_queue, LATERAL (SELECT o.test FROM outbox AS o WHERE o.id = message_id) AS message
  WHERE message_id = ANY (($ids::bigint[])[:20]) AND $cause IN (:message_cause, :message_broad_cause)
 LIMIT 1
 

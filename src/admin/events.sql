@@ -100,7 +100,7 @@ WITH forwards AS (
 -- begin: events_unfinished_candidates
 -- 1b. Add the unprocessed receipts.
 , unfinished AS (
-    SELECT provider, endpoint, event_id, :receipt_state AS state, last_error FROM webhook_inbox WHERE processed_at IS NULL
+    SELECT provider, endpoint, event_id, :receipt_state AS state, last_error, test FROM webhook_inbox WHERE processed_at IS NULL
     UNION ALL
     SELECT * FROM forwards
 
@@ -108,12 +108,12 @@ WITH forwards AS (
 -- all work that may have failed, because one forward can have the cause while another gives the event its state.
 -- Group by error, because deriving a cause from an error is slow.
 ), errors AS MATERIALIZED (
-    SELECT endpoint, last_error, array_agg(provider) AS providers, array_agg(event_id) AS ids
+    SELECT endpoint, last_error, test, array_agg(provider) AS providers, array_agg(event_id) AS ids
       FROM unfinished
      WHERE :endpoint_filter
        AND CASE WHEN $cause::text IS NULL THEN state = ANY (string_to_array($states, ' '))
                 ELSE state <> STATE_PENDING OR last_error IS NOT NULL END
-     GROUP BY endpoint, last_error
+     GROUP BY endpoint, last_error, test
 
 -- 1d. Compare each error with the cause, and list the keys of its events.
 ), found AS (
@@ -136,7 +136,7 @@ WITH forwards AS (
 -- Look up only the forwards that have been attempted, and go on with step 1b. A backlog of others then costs nothing.
 WITH forwards AS (
     SELECT forward.* FROM :attempted_deliveries AS attempted, LATERAL (
-           SELECT provider, endpoint, event_id, state, last_error FROM hookonce_forwards
+           SELECT provider, endpoint, event_id, state, last_error, test FROM hookonce_forwards
             WHERE id = attempted.message_id OFFSET 0) AS forward
 )
 -- include: events_unfinished_candidates
@@ -156,6 +156,10 @@ WITH found (provider, endpoint, event_id) AS (
     SELECT split_part(key, ' ', 1), split_part(key, ' ', 2), substring(key FROM '^[^ ]* [^ ]* (.*)') FROM unnest($found::text[]) AS key
 )
 -- include: events_fetch_candidates
+
+-- name: event_has_skip
+-- This row of webhook_inbox, or a forward of its event, was skipped.
+((:receipt_skipped OR :event_key IN (SELECT unnest((SELECT ARRAY(SELECT :event_key FROM :skipped_forwards AS skipped))))) IS TRUE)
 
 -- name: candidates_by_outcome
 -- with: filters
@@ -177,19 +181,21 @@ WITH forward_ids AS MATERIALIZED (
      WHERE :period_filter
 
 -- 1b. Find the forwards that rule out every wanted finished state. An event with an unsent forward is unfinished, and one
--- with a delivered forward is not ignored.
+-- with a delivered forward is not ignored, unless another part of it was skipped.
 ), contrary AS (
     SELECT provider AS its_provider, endpoint AS its_endpoint, event_id AS its_event_id FROM hookonce_forwards
      WHERE id BETWEEN (SELECT first FROM forward_ids) AND (SELECT last FROM forward_ids) AND :endpoint_filter
        AND (finished_at IS NULL OR state = 'processed' AND 'processed' <> ALL (string_to_array($states, ' ')))
 
--- 1c. Take the processed receipts without such a forward. A FULL JOIN is a hash or merge join, however stale the statistics
--- are, and OFFSET 0 keeps it one.
+-- 1c. Take the processed receipts without such a forward. If ignored events are wanted, also take those with a skipped part.
+-- A FULL JOIN is a hash or merge join, however stale the statistics are, and OFFSET 0 keeps it one.
 ), finished AS (
-    SELECT :receipt_columns FROM webhook_inbox
-     WHERE :event_scope AND :receipt_state = ANY ('{ignored}' || string_to_array($states, ' ')) AND processed_at IS NOT NULL
+    SELECT * FROM (SELECT :receipt_columns, 'ignored' = ANY (string_to_array($states, ' ')) AND :event_has_skip AS has_skip
+                     FROM webhook_inbox WHERE :event_scope AND processed_at IS NOT NULL OFFSET 0) AS receipts
+     WHERE has_skip OR :receipt_state = ANY ('{ignored}' || string_to_array($states, ' '))
 ), joined AS (
-    SELECT * FROM finished FULL JOIN contrary ON (its_provider, its_endpoint, its_event_id) = (provider, endpoint, event_id) OFFSET 0
+    SELECT * FROM finished FULL JOIN contrary
+                   ON (its_provider, its_endpoint, its_event_id) = (provider, endpoint, event_id) AND NOT has_skip OFFSET 0
 ), candidates AS (
     SELECT :receipt_columns FROM joined WHERE its_event_id IS NULL AND event_id IS NOT NULL
 )
@@ -225,9 +231,9 @@ SELECT CASE WHEN count(*) = $wanted AND min(received_at) BETWEEN 'epoch' AND '99
 -- name: events_queued
 -- with: filters
 -- Estimates the cost of candidates_by_queue: counts up to $most deliveries that match the filters for state and cause. For a
--- cause, it only samples the first failures.
+-- cause, it only samples the first failures, and takes them for real ones.
 SELECT count(*)
-  FROM (SELECT last_error FROM hookonce_queue_states
+  FROM (SELECT last_error, false AS test FROM hookonce_queue_states
          WHERE ($states::text IS NULL OR event_state = ANY (string_to_array($states, ' ')))
            AND ($cause::text IS NULL OR last_error IS NOT NULL) LIMIT $most) AS first
  WHERE $cause IS NULL OR :message_cause_filter
@@ -254,24 +260,9 @@ SELECT count(*) FROM (SELECT FROM webhook_inbox WHERE :event_scope LIMIT $most) 
    FROM webhook_inbox
   WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id))
 
--- name: event_error
--- The last error of the event i. That no handler gets a forwarded event is no error.
-CASE WHEN NOT :receipt_only_forwarded OR i.state = 'ignored' THEN last_error END
-
--- name: events_last_error
--- A column for people: that error, or else the one from which the event has recovered.
-coalesce(:event_error, :earlier_failure)
-
--- name: events_remark
--- A column for people: the last error of the event i, or else the hold, the delay or the earlier event that it waits for,
--- or else the error from which it has recovered.
-coalesce(:event_error,
-         CASE WHEN i.state = STATE_PENDING THEN :event_hold END,
-         (SELECT coalesce(:delivery_delay, min('blocked by an earlier event') FILTER (WHERE q.state = STATE_BLOCKED))
-            FROM hookonce_forwards AS f,
-                 LATERAL (SELECT * FROM hookonce_queue_states WHERE message_id = f.id OFFSET 0) AS q
-           WHERE i.state = STATE_PENDING AND (f.provider, f.endpoint, f.event_id) = (i.provider, i.endpoint, i.event_id)),
-         :earlier_failure)
+-- name: events_wait
+-- A column for people: the hold, the delay or the earlier event for which the pending event i waits.
+CASE WHEN i.state = STATE_PENDING THEN coalesce(:event_hold, (SELECT :delivery_wait FROM :event_deliveries AS d)) END
 
 -- name: events_other_endpoints
 -- with: $endpoint

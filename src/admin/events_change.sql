@@ -26,7 +26,8 @@
 --   'finished'  processed or ignored receipts that still have their payload; skipped ones only if named by id
 --   'held'      receipts that a pause holds
 (:action_scope AND $forward IS NULL
- AND ($states::text IS NULL OR :receipt_state = ANY (string_to_array($states, ' ')))
+ AND ($states::text IS NULL OR :receipt_state = ANY (string_to_array($states, ' '))
+      OR $extra_kind = 'finished' AND $ids IS NOT NULL AND processed_at IS NOT NULL AND :receipt_skipped)
  AND :finished_filter
  AND ($cause::text IS NULL OR (processed_at IS NULL OR $states = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
  AND CASE WHEN $extra_kind = 'finished' AND processed_at IS NOT NULL
@@ -58,12 +59,10 @@ SELECT :event_key, event_id FROM webhook_inbox
 -- name: events_select_to_skip
 -- with: change_selection
 -- A skip also covers failed requests. These have no receipt, so they match no filter that needs one.
--- An event without a handler has an ignored receipt, but is listed as ignored only if no forward is delivered or unsent.
+-- An event without a handler has an ignored receipt, whatever its forwards have made of the event.
 :events_select
    AND CASE WHEN $states = 'ignored'
-            THEN (SELECT true FROM hookonce_forwards AS f
-                   WHERE (f.provider, f.endpoint, f.event_id) = (webhook_inbox.provider, webhook_inbox.endpoint, webhook_inbox.event_id)
-                     AND f.state <> 'ignored' LIMIT 1) IS NULL
+            THEN (SELECT e.state = 'ignored' FROM (SELECT :receipt_columns) AS w, LATERAL :event_of_receipt AS e)
             ELSE true END
 UNION ALL
 SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_failures AS f) AS failures
@@ -80,7 +79,7 @@ SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_f
 -- Chooses the forwards that an action would change. $keys: the keys of the receipts that qualify by themselves.
 -- $rules: as written by queue_rules.
 -- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number),
--- the delivered ones among them (ids, number), and the number of superseded forwards that were left out.
+-- the delivered ones among them (ids, number), and the numbers of superseded and of skipped forwards that were left out.
 -- With $takes_pending, also returns the untried forwards of the events of which nothing has failed; null if there are none.
 WITH matching AS NOT MATERIALIZED (
   -- With $forward, an event consists of that forward alone, so its receipt counts as finished.
@@ -131,6 +130,8 @@ WITH matching AS NOT MATERIALIZED (
 SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE receipts UNION SELECT key FROM chosen),
        array_agg(id), count(*), array_agg(id) FILTER (WHERE replayed), count(*) FILTER (WHERE replayed),
        (SELECT count(*) FROM wanted WHERE superseded),
+       (SELECT count(*) FROM with_event_state
+         WHERE $takes_delivered AND NOT $takes_skipped AND state = 'ignored' AND redacted IS NOT TRUE AND NOT unfinished),
        (SELECT array_agg(id) FROM with_event_state
          WHERE $takes_pending AND state = STATE_PENDING AND NOT failed AND receipt_state NOT IN (STATE_RETRYING, STATE_DEAD, 'paused')
            AND $cause IS NULL AND ($states IS NULL OR STATE_PENDING = ANY (string_to_array($states, ' '))))
@@ -149,7 +150,7 @@ SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE recei
 -- that was excluded is not requeued, but gets the code that lets it be forwarded.
 WITH chosen AS (
   UPDATE webhook_inbox
-     SET (attempts, available_at, processed_at, outcome, last_error) = (
+     SET earlier_attempts = earlier_attempts + attempts, (attempts, available_at, processed_at, outcome, last_error) = (
          SELECT 0, now(), CASE WHEN stays_ignored THEN processed_at END, CASE WHEN stays_ignored THEN outcome END,
                 CASE WHEN stays_ignored THEN 'not for handlers: account'
                      WHEN NOT :receipt_filtered AND NOT :receipt_only_forwarded THEN last_error END

@@ -1,5 +1,6 @@
 /* Writes records as JSON Lines and as CSV (RFC 4180). */
 #include "admin/export.h"
+#include "admin/states.h"
 #include "common/clock.h"
 #include "common/jsonbuild.h"
 
@@ -142,10 +143,13 @@ static void csv_record(const struct db_rows *rows, int row, bool payloads, struc
     for (int i = 0; i < count + EXPORT_FIELDS; i++) {
         const struct view_column *column =
             i < count ? &export_columns[i] : &export_field_columns[i - count];
+        const char *value = db_value(rows, row, i);
 
+        if (i == EXPORT_STATE) /* people read these files */
+            value = states_label(value);
         if (i > 0)
             buf_text(out, ",");
-        csv_cell(db_value(rows, row, i), column->kind, out);
+        csv_cell(value, column->kind, out);
     }
     buf_text(out, "\r\n");
 }

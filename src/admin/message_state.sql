@@ -50,13 +50,32 @@ CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN STATE_PEND
 -- An aggregate over pending rows of hookonce_queue_states: how long they are still delayed; null if none is.
 ('delayed for another ' || date_trunc('second', min(due_at) FILTER (WHERE due_at > now()) - now() + '0.999999 s'))
 
+-- name: delivery_blocker
+-- What blocks the row d of hookonce_queue_states: the first delivery of its aggregate, which is the head or the first in line.
+-- That is named by its event's id if it is a forward. Null unless d is a blocked forward.
+(SELECT (SELECT event_id FROM hookonce_forwards WHERE id = first.message_id)
+   FROM (SELECT message_id, ordered_at FROM hookonce_queue
+          WHERE order_key = d.order_key AND state NOT IN ('new', 'blocked', 'dead', 'withheld')
+         UNION ALL
+         (SELECT message_id, ordered_at FROM hookonce_queue
+           WHERE order_key = d.order_key AND state IN ('new', 'blocked', 'dead', 'withheld') ORDER BY ordered_at, message_id LIMIT 1)
+        ) AS first
+  WHERE d.state = STATE_BLOCKED AND first.message_id <> d.message_id
+  ORDER BY first.ordered_at, first.message_id LIMIT 1)
+
+-- name: delivery_wait
+-- An aggregate over rows d of hookonce_queue_states that are not failing: the delay or the earlier event that they wait for.
+coalesce(:delivery_delay, 'blocked by ' || min(:delivery_blocker))
+
 -- name: attempted_deliveries
 -- with: filters
 -- A relation of the deliveries that can match a filter for the states or a cause, unless it asks for those that wait.
--- It reads the table, not a view, so the arrays have the values that are stored there.
+-- It reads the table, not a view, so the arrays have the values that are stored there. One forward can have the cause while
+-- another gives their event its state, so the states narrow only a filter without a cause.
 (SELECT message_id FROM hookonce_queue
   WHERE (attempts > 0 OR last_error IS NOT NULL)
-    AND state = ANY (CASE WHEN $states = STATE_DEAD THEN '{dead}'::text[]
+    AND state = ANY (CASE WHEN $cause::text IS NOT NULL THEN '{new,blocked,pending,sending,retrying,dead,withheld}'::text[]
+                          WHEN $states = STATE_DEAD THEN '{dead}'
                           WHEN $states IN (STATE_RUNNING, 'sending', 'paused') THEN '{sending}'
                           WHEN $states = STATE_RETRYING THEN '{sending,retrying,withheld}'
                           ELSE '{new,blocked,pending,sending,retrying,dead,withheld}' END))
@@ -142,7 +161,7 @@ LIMIT 8 * ($limit + $offset)
         skipped_sinks, source_provider, source_endpoint, source_event_id, :message_key AS key, :message_redacted AS redacted,
         response_status, response_ms, response, due_at,
         CASE WHEN published_at IS NULL THEN coalesce(q.state, :unqueued_state) ELSE :finished_state END AS state,
-        coalesce(q.attempts, o.attempts) AS attempts,
+        coalesce(q.attempts, o.attempts) AS attempts, o.earlier_attempts, o.test,
         CASE WHEN message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_error,
         CASE WHEN message_id IS NULL THEN o.first_sent_at ELSE q.first_sent_at END AS first_sent_at
    FROM (SELECT * FROM :message_rows AS o ORDER BY id) AS o LEFT JOIN LATERAL (
@@ -158,7 +177,8 @@ WITH messages AS NOT MATERIALIZED (
   SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, delivered_to, o.sink, $sink::text AS for_sink,
          source_provider, source_endpoint, source_event_id, :message_key AS key,
          :message_redacted AS redacted,
-         published_at, coalesce(d.attempts, 0) AS attempts, CASE WHEN outcome IS NULL THEN d.last_error END AS last_error,
+         published_at, coalesce(d.attempts, 0) AS attempts, earlier_attempts, test,
+         CASE WHEN outcome IS NULL THEN d.last_error END AS last_error,
          coalesce(outcome, d.state, STATE_PENDING) AS state
     FROM (SELECT * FROM :message_rows AS o WHERE coalesce(sink = $sink, true) ORDER BY id) AS o
          CROSS JOIN LATERAL (
@@ -180,7 +200,7 @@ WITH messages AS NOT MATERIALIZED (
 -- Defines "deliveries": the state of the messages $ids (ids separated by newlines) for each of their sinks. A message
 -- that is not routed yet, or that no sink takes, has one row.
 WITH deliveries AS (
-  SELECT o.id, key, coalesce(d.sink, o.sink) AS sink, d.attempts, d.due, d.held,
+  SELECT o.id, key, coalesce(d.sink, o.sink) AS sink, o.earlier_attempts + d.attempts AS attempts, d.due, d.held,
          CASE WHEN d.sink IS NULL THEN o.last_error ELSE d.last_error END AS last_error, coalesce(d.state, o.state) AS state
     FROM :messages_with_state AS o LEFT JOIN LATERAL (
          SELECT sink, attempts, CASE WHEN due_at IS NOT NULL AND hold.until_resumed IS NOT TRUE THEN greatest(due_at, hold.until) END AS due,

@@ -32,10 +32,18 @@
    FROM (SELECT q.sink, CASE WHEN messages.sink IS NOT NULL THEN source_endpoint END FROM hookonce_queue AS q
           WHERE message_id = messages.id) AS d (sink, endpoint), LATERAL :delivery_hold AS hold)
 
--- name: messages_remark
--- A column for people: the last error of this row of "messages", or else its hold or its delay.
-coalesce(last_error, :message_hold,
-         (SELECT :delivery_delay FROM hookonce_queue_states WHERE message_id = messages.id AND messages.state = STATE_PENDING))
+-- name: messages_wait
+-- A column for people: the hold, the delay or the earlier event for which this row of "messages" waits.
+coalesce(:message_hold, (SELECT :delivery_wait FROM hookonce_queue_states AS d
+                          WHERE message_id = messages.id AND messages.state IN (STATE_PENDING, STATE_BLOCKED)))
+
+-- name: messages_shown_state
+-- A column for the dashboard: an untried forward is paused if its event is.
+CASE WHEN state = STATE_PENDING AND sink IS NOT NULL
+      AND (SELECT e.state FROM webhook_inbox AS w, LATERAL :event_of_receipt AS e
+            WHERE (w.provider, w.endpoint, w.event_id) = (messages.source_provider, messages.source_endpoint, messages.source_event_id)
+          ) = 'paused'
+     THEN 'paused' ELSE state END
 
 -- name: messages_subject
 -- A column: what this row of "messages" is about. The aggregate of an unordered forward only repeats its event's id.
@@ -77,6 +85,9 @@ SELECT count(*) FILTER (WHERE superseded), count(*) FILTER (WHERE redacted AND N
   WHERE m.sink IS NOT DISTINCT FROM (SELECT d.sink FROM deliveries AS d WHERE d.id = m.id
                                       ORDER BY d.sink IS DISTINCT FROM a.sink, d.sink LIMIT 1))
 
+-- name: messages_forward_name
+SELECT concat(source_event_id, ' to ', sink) FROM outbox WHERE idempotency_key = $key AND sink IS NOT NULL
+
 -- name: messages_remember
 -- Adds the operator's action, as audit_begin has described it, to the history of each event that has a forward in $ids.
 INSERT INTO hookonce_history (provider, endpoint, event_id, at, what)
@@ -113,7 +124,8 @@ AND (published_at BETWEEN $selected_at::timestamptz AND clock_timestamp()) IS NO
         ($states::text IS NULL OR state = ANY (string_to_array($states, ' ')))
         AND ($cause::text IS NULL OR :message_cause_filter IS TRUE) AS taken
    FROM unnest($ids::text::bigint[]) AS chosen (id),
-        LATERAL (SELECT * FROM hookonce_queue_states WHERE message_id = chosen.id OFFSET 0) AS q)
+        LATERAL (SELECT *, (SELECT o.test FROM outbox AS o WHERE o.id = chosen.id)
+                   FROM hookonce_queue_states WHERE message_id = chosen.id OFFSET 0) AS q)
 
 -- name: messages_by_sink
 -- with: filters

@@ -93,7 +93,11 @@ SELECT count(*) FROM hookonce_pauses WHERE endpoint = $endpoint AND NOT resuming
 
 -- name: pause_held
 -- with: pause
-SELECT provider, endpoint, event_id FROM :pause_backlog ORDER BY available_at, event_id
+-- The backlog's keys, and whether each event has an unsent forward.
+SELECT provider, endpoint, event_id,
+       (SELECT count(finished_at) < count(*) FROM hookonce_forwards AS f
+         WHERE (f.provider, f.endpoint, f.event_id) = (w.provider, w.endpoint, w.event_id))
+  FROM :pause_backlog ORDER BY available_at, event_id
 
 -- name: pause_lock
 -- with: pause

@@ -15,7 +15,7 @@ SET LOCAL enable_indexscan TO DEFAULT; SET LOCAL enable_sort TO DEFAULT
 -- with: backlog
 SELECT aggregate_type, event_type, coalesce(finished_sinks, ''), count, retrying, dead,
        greatest(extract(epoch FROM now() - since), 0)::bigint, sink, pending,
-       greatest(extract(epoch FROM now() - pending_since), 0)::bigint, first_pending
+       greatest(extract(epoch FROM now() - pending_since), 0)::bigint, first_pending, blocked
   FROM :backlog_sinks AS totals
 
 -- name: sinks_libraries

@@ -18,13 +18,14 @@ CASE WHEN pg_size_bytes(current_setting('work_mem')) < pg_size_bytes('32MB') THE
 -- name: inbox_columns
 -- Stands for the * in SELECT * FROM webhook_inbox, which would include the columns that a site has added.
 provider, endpoint, event_id, event_type, payload, received_at, available_at, attempts, last_error, processed_at, outcome, deliveries,
-last_delivery_at, account, livemode, raw_body, request, purged_digest, erased_at, test, is_parked, park_reason, purged_version
+last_delivery_at, account, livemode, raw_body, request, purged_digest, erased_at, test, is_parked, park_reason, purged_version,
+earlier_attempts
 
 -- name: outbox_columns
 -- The same for outbox.
 id, aggregate_type, aggregate_id, event_type, payload, created_at, published_at, idempotency_key, available_at, attempts, last_error,
 delivered_to, first_sent_at, source_provider, source_endpoint, source_event_id, test, skipped_at, redacted, sink, routing, replay_sinks,
-skipped_sinks, ordered, confirmed_at, superseded, replay, response_status, response_ms, response, replayed_at
+skipped_sinks, ordered, confirmed_at, superseded, replay, response_status, response_ms, response, replayed_at, earlier_attempts
 
 -- name: in_batch
 -- The row is in the relation "batch", which has the columns tableoid and ctid. A ctid finds a row quickly, but identifies it
@@ -200,7 +201,7 @@ CASE WHEN v.digest IS NULL THEN 'dropped'
 
 -- Causes group failed events and messages by their error. Each failure has two keys, and --cause accepts both.
 -- The narrow key covers errors that differ only in values. The broad key covers all errors with one code and source;
--- the findings use it where the error texts vary in other ways.
+-- the findings use it where the error texts vary in other ways. Test events have findings of their own, and so other keys.
 
 -- name: error_message
 -- The start of the error, up to the first file of a stack trace or the details on a page of Rails or Django. The names
@@ -229,9 +230,12 @@ translate(regexp_replace(:error_undated, '[[:alnum:]_.+-]*(?:[0-9@]|[a-z]_?[A-Z]
 -- The error of a handler that needs a thin event's full object. It has its own remedy, so it shares no cause with others.
 (last_error = 'parked: its object is wanted: run hookonce reconcile')
 
+-- name: error_of_test
+CASE WHEN test THEN 'test' END
+
 -- name: receipt_error_source
 -- The endpoint, with the SQLSTATE or "parked".
-concat_ws(' ', endpoint, :error_wants_object, substring(last_error FROM '^[0-9A-Z]{5} |^parked:'))
+concat_ws(' ', endpoint, :error_of_test, :error_wants_object, substring(last_error FROM '^[0-9A-Z]{5} |^parked:'))
 
 -- name: receipt_cause
 left(md5(concat_ws(' ', :receipt_error_source, :error_pattern)), 8)
@@ -241,7 +245,7 @@ left(md5(:receipt_error_source), 8)
 
 -- name: message_error_source
 -- The HTTP status or exit status, and the first class name, which is that of the exception.
-concat_ws(' ', substring(last_error FROM '^(?:HTTP |exit status |sink )?[^ :]*'), substring(last_error FROM $re$(?x)
+concat_ws(' ', :error_of_test, substring(last_error FROM '^(?:HTTP |exit status |sink )?[^ :]*'), substring(last_error FROM $re$(?x)
     \m (?:[A-Z][[:alnum:]]*(?:::|\\+))*
     (?:[A-Z][[:alnum:]]*(?:Error|Exception) | [A-Z][a-z]{2,}(?:[A-Z][a-z]+)*[A-Z][a-z]{2,}) (?:::[A-Z][[:alnum:]]*)* \M
     $re$))

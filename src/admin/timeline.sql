@@ -29,11 +29,8 @@
 -- with: timeline
 -- The receipts i, each with the state e of its event and the time of its next attempt. OFFSET 0 plans the search for
 -- receipts separately: beside the estimated cost of timeline_steps, even a scan of the whole inbox would look cheap.
--- fate.of_forward: the event's state is that of a forward, and not that of its unprocessed receipt.
   FROM (SELECT :inbox_columns FROM webhook_inbox WHERE :event_scope OFFSET 0) AS i,
-       LATERAL (SELECT event.state, event.attempts, event.processed_at,
-                       (SELECT last_error FROM (SELECT event.last_error) AS own
-                         WHERE NOT :receipt_only_forwarded OR event.state = 'ignored') AS last_error
+       LATERAL (SELECT event.state, event.attempts, event.processed_at, event.last_error, event.forward
                   FROM (SELECT i.*) AS w, LATERAL :event_of_receipt AS event OFFSET 0) AS e,
        LATERAL (SELECT least(CASE WHEN i.processed_at IS NULL AND e.state <> 'paused' THEN i.available_at END,
                              coalesce(min(greatest(available_at, hold.until))
@@ -42,17 +39,12 @@
                   FROM hookonce_forwards AS d LEFT JOIN LATERAL :delivery_hold AS hold ON finished_at IS NULL
                  WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS next (due),
        LATERAL (SELECT :attempt_scheduled FROM (SELECT due AS available_at) AS earliest) AS next_attempt (scheduled),
-       LATERAL (SELECT :timeline_only_forwarded OFFSET 0) AS site (only_forwarded),
-       LATERAL (SELECT EXISTS (SELECT FROM hookonce_forwards AS f
-                                WHERE (f.provider, f.endpoint, f.event_id, f.state) = (i.provider, i.endpoint, i.event_id, e.state))
-                       AND (i.processed_at IS NOT NULL
-                            OR e.state <> hookonce_receipt_state(i.processed_at, i.outcome, i.available_at, i.attempts, i.last_error))
-               ) AS fate (of_forward)
+       LATERAL (SELECT :timeline_only_forwarded OFFSET 0) AS site (only_forwarded)
  ORDER BY received_at, i.endpoint
 
--- name: timeline_shown_state
--- A column for people: the state of the event. The ledger alone does not make a success of one that is only forwarded.
-CASE WHEN site.only_forwarded AND e.state = 'processed' AND NOT fate.of_forward THEN 'not forwarded' ELSE e.state END
+-- name: timeline_unforwarded
+-- A column for people, about an event that is processed only because it is in the ledger.
+CASE WHEN site.only_forwarded AND e.state = 'processed' AND e.forward IS NULL THEN 'no: it is only in the ledger' END
 
 -- name: timeline_ledger
 -- A column for people: what an event that is only forwarded has booked, which its steps leave out.
@@ -61,10 +53,11 @@ CASE WHEN site.only_forwarded AND e.state = 'processed' AND NOT fate.of_forward 
         (SELECT ARRAY(SELECT own.invoice_id FROM ledger_entries AS own WHERE own.event_id = i.event_id)) AS b (booked_for)
   WHERE site.only_forwarded AND :booked_by_receipt)
 
--- name: timeline_finished
--- A column: the time at which the receipt i and all of its forwards had finished; NULL while any of them has not.
--- It is shown as "processed", so it is also NULL if the event was only to be forwarded, and was not.
-CASE WHEN :timeline_shown_state <> 'not forwarded' AND NOT (e.state = 'ignored' AND fate.of_forward) THEN e.processed_at END
+-- name: timeline_has_effect
+-- A column: a forward has delivered the event, or a handler that matters to the site has applied it.
+(i.outcome = 'processed' AND NOT site.only_forwarded
+ OR EXISTS (SELECT FROM hookonce_forwards
+             WHERE (provider, endpoint, event_id, state) = (i.provider, i.endpoint, i.event_id, 'processed')))
 
 -- name: timeline_forwards
 -- A column: the forwards of the receipt i, as JSON.

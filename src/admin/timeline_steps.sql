@@ -85,7 +85,7 @@
 -- 5. Find the time and the stage of each message's present state. An unsent message has the time of its last
 --    failure, or else of its creation. The review of a dead letter also tells when it last failed.
 ), standing AS (
-    SELECT id, state = STATE_BLOCKED AS blocked, due_at,
+    SELECT id, state = STATE_BLOCKED AS blocked, due_at, attempts AS attempt,
            CASE WHEN :message_finished THEN published_at ELSE coalesce(failed_at, created_at) END AS at,
            CASE WHEN :message_finished OR state = STATE_DEAD AND failed_at IS NOT NULL THEN 'finished'
                 ELSE 'ongoing' END AS stage
@@ -114,8 +114,7 @@
     -- An event that is only forwarded has the outcome "ignored", which would mislead.
     SELECT i.processed_at, 'processed', NULL, 'outcome', jsonb_build_object('state', i.outcome)
      WHERE i.processed_at IS NOT NULL AND NOT site.only_forwarded
-       AND (i.outcome = 'ignored' AND (i.last_error IS NULL OR i.last_error = 'not for handlers: account')
-            AND EXISTS (TABLE forwards)) IS NOT TRUE
+       AND (i.outcome <> 'ignored' OR e.forward IS NULL OR (SELECT :receipt_skipped FROM (SELECT i.last_error) AS own))
     UNION ALL
     SELECT created_at, 'booked', id, 'booked',
            jsonb_build_object('entry', kind, 'amount', :ledger_amount, 'invoice', invoice_id)
@@ -182,7 +181,8 @@
                 WHEN blocked THEN 'blocked'
                 WHEN due_at > now() THEN 'delayed'
                 ELSE 'pending' END,
-           jsonb_build_object('state', state, 'sink', sink, 'attempt', nullif(attempts, 0),
+           jsonb_build_object('state', state, 'sink', sink, 'attempt', nullif(attempt, 0),
+                              'blocker', (SELECT :delivery_blocker FROM hookonce_queue_states AS d WHERE message_id = id),
                               'reason', nullif(last_error, 'skipped'),
                               'is_new', NOT EXISTS (SELECT FROM attempts WHERE message_id = id AND error = last_error))
       FROM forwards JOIN standing USING (id)

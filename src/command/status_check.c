@@ -62,9 +62,9 @@ static void print_figures(const struct health *h)
     const char *failing = findings_failing(&h->findings, NULL);
     char age[TEXT_AGE_MAX];
 
-    printf("%" PRId64 " waiting, due for %s, ", q->unprocessed - q->dead,
+    printf("%" PRId64 " pending, due for %s, ", q->unprocessed - q->dead,
            text_age(q->due_seconds, age));
-    printf("%" PRId64 " resting, %" PRId64 " open reviews, ", q->dead, q->reviews);
+    printf("%" PRId64 " dead-lettered, %" PRId64 " open reviews, ", q->dead, q->reviews);
     printf("messages unsent for %s", text_age(q->unsent_seconds, age));
     if (h->findings.verdict == SEVERITY_OK && failing != NULL)
         printf(", but %s", failing);

@@ -112,6 +112,20 @@ function finish(name,    pieces, n, i) {
     }
 }
 
+# Appends the lines that db/schema.sql has between "-- begin: NAME" and "-- end: NAME".
+function copy_from_schema(name, where,    line, inside, found) {
+    defined["db/schema.sql"] = ""
+    while ((getline line <"db/schema.sql") > 0) {
+        if (line ~ "^ *-- (begin|end): " name "$")
+            found += inside = !inside
+        else if (inside && line !~ /^ *--/)
+            text[name] = text[name] mark(name, line, where) "\n"
+    }
+    close("db/schema.sql")
+    if (found != 1 || inside)
+        fail(where, "db/schema.sql must mark the beginning and the end of " name " once")
+}
+
 function read(file,    name, line, number, where, words, n, i, status) {
     if (file in defined)
         return
@@ -128,6 +142,8 @@ function read(file,    name, line, number, where, words, n, i, status) {
         } else if (line ~ /^-- import: /) {
             imports[file] = imports[file] " " words[3]
             read("src/" words[3])
+        } else if (line == "-- from: db/schema.sql") {
+            copy_from_schema(name, where)
         } else if (line ~ /^-- chosen: /) {
             for (i = 3; i <= n; i++)
                 declare(words[i], "chosen", file, where)

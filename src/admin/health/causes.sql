@@ -17,9 +17,9 @@ WITH errors AS MATERIALIZED (
          NULL::integer AS status,
          :receipt_cause AS narrow, :receipt_broad_cause AS broad, :key_fingerprint AS fingerprint,
          of_test
-    FROM (SELECT :receipt_columns, is_parked, park_reason, :event_key AS key, test OR event_type = 'hookonce.selftest' AS of_test
+    FROM (SELECT :receipt_columns, is_parked, park_reason, test, :event_key AS key, test OR event_type = 'hookonce.selftest' AS of_test
             FROM webhook_inbox WHERE :receipt_failed) AS failed
-   GROUP BY endpoint, event_type, last_error, of_test
+   GROUP BY endpoint, event_type, last_error, test, of_test
 )
 
 -- name: causes_withheld
@@ -66,7 +66,7 @@ WITH accepting AS MATERIALIZED (
          :message_cause AS narrow, :message_broad_cause AS broad, sum(fingerprint) AS fingerprint,
          test AND NOT :backlog_blocks_real AS of_test
     FROM :backlog_failures AS failures
-   GROUP BY sink, event_type, last_error, of_test
+   GROUP BY sink, event_type, last_error, test, of_test
 )
 
 -- name: causes_group

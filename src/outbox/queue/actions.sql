@@ -14,6 +14,14 @@ SELECT FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) ORDER BY i
    FROM hookonce_arrivals, string_to_array(substring($rules::text, '(?n)^' || o.sink || '(?:\t.*)?$'), E'\t') AS rule
   WHERE message_id = o.id)
 
+-- name: queue_keep_attempts
+-- with: queue_action
+-- Precedes queue_retry, which begins to count the attempts of an unfinished forward afresh. The trigger
+-- hookonce_message_replayed does the same for a finished one.
+UPDATE outbox SET earlier_attempts = earlier_attempts + (SELECT q.attempts FROM hookonce_queue AS q WHERE q.message_id = outbox.id)
+ WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) AND sink = coalesce($sink, sink)
+   AND (SELECT q.attempts > 0 AND q.state <> 'withheld' FROM hookonce_queue AS q WHERE q.message_id = outbox.id LIMIT 1)
+
 -- name: queue_retry
 -- with: queue_action
 -- Makes unfinished deliveries due, with a fresh count of attempts. Each gets its old place, or the events that have arrived

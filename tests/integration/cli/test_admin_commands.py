@@ -238,7 +238,7 @@ class Hands(HandsCase):
         check = ("status", "--check")
         code, out, _ = self.run_(*check)
         self.assertEqual(code, 0)
-        self.assertRegex(out, r"^HOOKONCE OK - 0 waiting, due for 0s, .* \| waiting=0 due=0s;300;1800 .*"
+        self.assertRegex(out, r"^HOOKONCE OK - 0 pending, due for 0s, .* \| waiting=0 due=0s;300;1800 .*"
                          r" reviews=0;1;10 outbox=0 unsent=0s;300;1800 failed=0;1;10 refused=0;3\n$")
         add_receipts(self.db, 1)
         self.db.sql("UPDATE webhook_inbox SET available_at = now() - interval '6 min'")

@@ -87,6 +87,7 @@ ACTIONS = [
     (["setup", "Test…", "Send test events"], "webhook_inbox WHERE event_type = 'hookonce.selftest'", 4),
     (["endpoint?name=connect", ("[name=since]", "2d"), ("[name=type]", "invoice.paid"), "Fetch"], "webhook_inbox WHERE event_id = 'evt_missed'", 1),
     (["endpoint?name=store", "Backfill", "Confirm"], "outbox WHERE source_endpoint = 'store' AND published_at IS NULL", 2),
+    (["event?id=evt_store_1", "Send first"], "hookonce_history WHERE event_id = 'evt_store_1' AND what LIKE 'moved to the front%'", 1),
     (["endpoint?name=store", "Skip…", NOTE, "Skip missed events", "Confirm"], "outbox WHERE source_endpoint = 'store' AND published_at IS NOT NULL", 2),
     (["endpoint?name=store", "Skip…", NOTE, "Skip 1 event", "Confirm"], "webhook_inbox WHERE endpoint = 'store' AND last_error = 'given up: by phone'", 1),
 ]

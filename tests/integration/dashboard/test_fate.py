@@ -41,7 +41,7 @@ class OnlyForwards(Case):
             self.assertNotRegex(text, LEDGER_STEPS)
             self.assertRegex(text, "ledger +payment of 12.00 USD")
             self.assertRegex(text, r"HTTP 500: (no such order ){13}[a-z ]*…")
-        self.assertRegex(self.views()[0], "Retrying +Its forward is failing +HTTP 500.*Timeline")
+        self.assertRegex(self.views()[0], "Retrying +Its forward to the application is being retried +HTTP 500.*Timeline")
         self.assertNotIn("good", self.badges())
         story = [step["what"] for step in json.loads(self.cli("show", "evt_1", "--json")[0])[0]["story"]]
         self.assertEqual(story[:3], ["received", "processed", "booked payment of 12.00 USD for in_1"])
@@ -58,9 +58,15 @@ class OnlyForwards(Case):
         self.pay()
         self.cli("skip", "evt_1", "--note", "x", "--yes")
         self.assertNotIn("good", self.badges())
-        self.assertRegex(self.views()[1], "state +not forwarded")
+        self.assertRegex(self.views()[1], "state +ignored")
         self.assertNotRegex("".join(self.views()), LEDGER_STEPS)
-        self.assertEqual(json.loads(self.cli("show", "evt_1", "--json")[0])[0]["state"], "processed")
+        self.assertEqual(json.loads(self.cli("show", "evt_1", "--json")[0])[0]["state"], "ignored")
+
+    def test_an_invoice_without_a_forward_is_said_to_have_none(self):
+        self.only_forward("event_type = order.*")
+        self.pay()
+        self.assertRegex(self.views()[0], "Processed +It is only in the ledger, and was not forwarded")
+        self.assertRegex(self.views()[1], "state +processed\nforwarded +no: it is only in the ledger")
 
     @hook.long
     def test_a_site_that_uses_the_ledger_or_a_handler_sees_it(self):
@@ -85,7 +91,7 @@ class OnlyForwards(Case):
     def test_a_handler_s_failure_is_not_the_forward_s(self):
         self.pay()
         self.db.sql("UPDATE webhook_inbox SET processed_at = NULL, outcome = NULL, attempts = 1, last_error = 'P0001 broken'")
-        self.assertRegex(self.views()[0], "Its handler is failing +P0001 broken")
+        self.assertRegex(self.views()[0], "Its handler is being retried +P0001 broken")
 
 
 class Paused(Case):
@@ -97,7 +103,7 @@ class Paused(Case):
         buttons = dict(Forms(self.ask("outbox").body.decode()).buttons)
         self.assertEqual(("Pause" in buttons, buttons["Resume endpoint"]["endpoint"]), (False, ["billing"]))
         self.assertRegex(" ".join(self.page("endpoint?name=billing").texts), "paused, with 2 events held.*Forwards to +paused")
-        self.assertRegex(self.views()[0], "Its forward is held +endpoint billing is paused")
+        self.assertRegex(self.views()[0], "Retrying +Its forward to the application is held +endpoint billing is paused")
         self.assertNotIn("retried automatically", self.views()[0])
 
     def test_another_endpoint_s_problem_does_not_affect_this_one(self):

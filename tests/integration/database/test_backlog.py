@@ -201,6 +201,14 @@ class Backlog(hook.Case):
             self.assertEqual(self.listed("-n 500 --state " + state), expected)
             self.assertEqual(self.listed("-n 2 --page 2 --state " + state), expected[2:4])
 
+    def test_the_view_finds_unfinished_events_without_reading_the_others(self):
+        self.site.grow(4)
+        self.site.grow_history(1000)
+        self.db.sql("ANALYZE")
+        before = self.site.counter(HISTORY_ROWS)
+        self.assertEqual(self.db.count("hookonce_receipts", "processed_at IS NULL"), 4)
+        self.assertLess(self.site.counter(HISTORY_ROWS) - before, 100)
+
     def exported(self, options):
         return [json.loads(line) for line in self.output("export " + options).splitlines()]
 
@@ -230,6 +238,8 @@ class Backlog(hook.Case):
                     " WHEN -4 THEN '2026-03-01 11:59:00Z' END WHERE sink IS NOT NULL")
         expected = {"old_1": "2026-03-01T12:00:13Z", "old_2": "2026-03-01T12:00:00Z", "old_3": None}
         self.assertEqual({event["event_id"]: event["processed_at"] for event in self.exported("")}, expected)
+        self.assertEqual({name: time or None for name, time in self.db.sql(
+            """SELECT event_id, to_char(processed_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') FROM hookonce_receipts""")}, expected)
         self.assertEqual({name: json.loads(self.output("show --json " + name))[0]["processed"] for name in expected}, expected)
 
     @hook.long

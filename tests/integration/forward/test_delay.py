@@ -32,7 +32,7 @@ class Delay(Case):
         for name in "123":
             self.deliver(event(name))
         self.db.place()
-        self.assertRegex(self.cli("list"), r"(?m)^3 .* blocked by an earlier event\n2 .* blocked by an earlier event\n1 .* delayed for")
+        self.assertRegex(self.cli("list"), r"(?m)^3 .* blocked by 1\n2 .* blocked by 1\n1 .* delayed for")
         self.assertIn("not the event's", self.hookonce("forward", "skip", "2", "--yes", "--note", "a test", code=1).stderr)
         self.cli("forward", "retry", "--forward", "app", "--state", "pending,blocked", "--yes")
         self.assertEqual(self.sent(), ["1", "2", "3"])

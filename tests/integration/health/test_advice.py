@@ -186,9 +186,9 @@ class Skipping(health_case.Case):
         for n in "1", "2":
             self.deliver(hook.paid("evt_" + n, "in_" + n, amount_paid="12.50"), "parked")
         self.db.sql("UPDATE webhook_inbox SET test = true WHERE event_id = 'evt_1'")
-        self.assertEqual([(f["severity"], bool(f["alternative"])) for f in self.findings()], [("warning", True), ("ok", False)])
-        self.ok("skip", "evt_2", "--note", "booked by hand", "--yes")
-        self.assertEqual([(f["severity"], bool(f["alternative"])) for f in self.findings()], [("ok", True)])
+        self.assertEqual([(f["severity"], bool(f["alternative"])) for f in self.findings()], [("warning", True), ("ok", True)])
+        self.ok("skip", "--cause", self.findings()[1]["cause"], "--note", "only a test", "--yes")
+        self.assertEqual(self.db.sql("SELECT event_id, state FROM hookonce_receipts ORDER BY 1"), [("evt_1", "ignored"), ("evt_2", "resting")])
 
     def test_a_renamed_endpoint_s_remedy_spares_the_new_forwards(self):
         self.configure("forward = crm\n" + self.sink)

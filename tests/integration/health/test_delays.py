@@ -74,6 +74,14 @@ class Delays(Forward):
             self.assertNotIn("delete", text)
 
     @hook.long
+    def test_a_backlog_that_is_blocked_by_a_running_attempt_has_a_cause(self):
+        self.forward("concurrency = 1", "order = all")
+        self.queue("1", "2", "3")
+        simulated_time.age(self.db, HOUR)
+        (_, text), = self.overdue_during_first_attempt(after=3 * MINUTE)
+        self.assertIn("order = all lets no two events overlap", text)
+
+    @hook.long
     def test_route_is_busy_only_if_the_runs_follow_each_other(self):
         def pause(_):
             self.db.sql("INSERT INTO hookonce_pauses (endpoint, paused_by) VALUES ('billing', 'anna')")

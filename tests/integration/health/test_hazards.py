@@ -34,7 +34,7 @@ class Outage(Case):
 
         self.assertRegex(self.ask("", env=self.env).body.decode(), "(?s)<title>hookonce: forwards are failing<.*>Forwards are failing</h1>")
         self.assertRegex(self.ok("status"), r"\nstatus +failing\n  notice +\[messages_retrying\] .+\n    for the remedies: hookonce causes\n$")
-        self.assertRegex(self.ok("status", "--check"), r"^HOOKONCE OK - 0 waiting, .*, but forwards are failing \| waiting=0 ")
+        self.assertRegex(self.ok("status", "--check"), r"^HOOKONCE OK - 0 pending, .*, but forwards are failing \| waiting=0 ")
         self.assertNotRegex(self.ok("doctor", "--forwards"), r"\bok (\[|.*the application| +inbox)")
         os.mkdir(self.dir + "/sites", 0o755)
         shutil.copy(self.conf, self.dir + "/sites/shop.conf")
