@@ -64,6 +64,8 @@ static void add_selection_fact(struct page *p, const struct description *d,
         value = ui_state_label(value);
     if (strcmp(name, "failed") == 0)
         value = "at least once";
+    if (strcmp(name, "when") == 0)
+        name = "condition";
     ui_fact(&p->html, strcmp(name, "sink") == 0 ? page_terms(p)->sink : name, value);
 }
 

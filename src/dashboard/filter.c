@@ -15,7 +15,7 @@ static bool read_conditions(const struct fields *fields, struct events_filter *f
         if (strcmp(field->name, "when") == 0 && field->value[0] != '\0')
             problem = events_filter_add_when(filter, field->value);
         if (problem != NULL) {
-            snprintf(wrong, FIELDS_WRONG_MAX, "When %s.", problem);
+            snprintf(wrong, FIELDS_WRONG_MAX, "Condition %s.", problem);
             return false;
         }
     }

@@ -179,7 +179,7 @@ class Examples(Case):
                               (["--search", ""], "--search needs"), (["--forward", "app", "--handler-only"], "conflicts")):
             self.assertIn(message, self.hookonce("retry", "--yes", *args, code=2).stderr)
         self.assertIn("app, crm", self.hookonce("retry", "--yes", "--forward", "").stderr)
-        self.assertRegex(self.do(400, deed="retry-all", yes="1", when="status=paid").notices[0], "^When must be body:PATH")
+        self.assertRegex(self.do(400, deed="retry-all", yes="1", when="status=paid").notices[0], "^Condition must be body:PATH")
         self.assertEqual(self.parts(), before)
 
     def test_a_part_of_a_type_gets_a_hint(self):
@@ -198,7 +198,7 @@ class Examples(Case):
         before = self.parts()
         form = dict(Forms(self.ask("events?forward=crm&when=body:status+paid&search=evt_").body.decode()).buttons)
         question = self.do(**form["Retry all matching"])
-        self.assertRegex(" ".join(question.texts), "1 event will .*forward +crm +search +evt_ +when +body:status paid")
+        self.assertRegex(" ".join(question.texts), "1 event will .*forward +crm +search +evt_ +condition +body:status paid")
         self.do(**{**form["Retry selected"], "id": "shop evt_1"})
         self.assertEqual([key for key, text in self.parts().items() if before[key] != text], [("evt_1", "crm")])
 

@@ -32,7 +32,7 @@ VIEWS = {
     "events-older": ["events", "Older"],
     "events-backwards": ["events?since=today&before=today"],
     "events-none": ["events?type=none&since=1h"],
-    "events-searched": ["events?search=%s&when=body:data.object.currency+eur&since=yesterday+6pm" % CUSTOMER],
+    "events-searched": ["events?search=%s&when=body:data.object.currency+usd&since=yesterday+6pm" % CUSTOMER],
     "events-type": ["events?type=invoice"],
     "events-invalid": ["events?since=soon"],
     "event": ["event?id=" + LONG, "Skip…"],
