@@ -22,6 +22,7 @@ struct action {
     int variant; /* for run: an enum events_action or message_action; else 1: pause, snooze or skip
                   */
     const char *field; /* the form field with the rows; NULL: the form's filter selects them */
+    const char *noun;  /* precedes a row in its heading, if the rows are bare numbers */
     enum action_batch batch;
     bool needs_note;
     bool without_database; /* works during an outage */

@@ -48,6 +48,7 @@ class Variants(ActionCase):
         for event, warning in ("evt_a", "it gets the event twice"), ("evt_c", "is doubled"):
             question = self.do(409, **self.form("Apply variant", event), note="needed")
             self.assertIn(warning, " ".join(question.notices))
+            self.assertIn("Variant " + hidden_fields(question)["id"], question.texts)
             self.assertEqual(self.db.count("webhook_inbox", "event_id LIKE '%s.variant%%'" % event), 0)
             self.do(deed="apply-variant", **hidden_fields(question))
             self.assertEqual(self.db.count("webhook_inbox", "event_id LIKE '%s.variant%%'" % event), 1)
