@@ -276,6 +276,7 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	$(foreach f,$(MIGRATIONS) $(B)/999_code.sql,644:$(f):$(DOCDIR)/db/$(notdir $(f))) \
 	$(foreach f,$(wildcard db/examples/*.py),755:$(f):$(DOCDIR)/$(f)) \
 	$(foreach f,$(CONF_FILES),644:$(f):$(DOCDIR)/httpd-conf/$(notdir $(f))) \
+	755:httpd-conf/hookonce-page-login.cgi:$(FCGIDIR)/hookonce-page-login.cgi \
 	755:httpd-conf/spawn-fcgi.sh:$(FCGIDIR)/spawn-fcgi.sh \
 	755:httpd-conf/sv/run-part.sh:$(FCGIDIR)/run-part.sh \
 	$(foreach s,$(SERVICES),755:httpd-conf/sv/$(s)/run:$(SVDIR)/$(s)/run 755:httpd-conf/sv/log.sh:$(SVDIR)/$(s)/log/run) \

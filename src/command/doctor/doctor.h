@@ -24,7 +24,8 @@ struct doctor {
     struct health health;    /* loaded by doctor_db */
     bool responder_only;     /* the role is a responder's, which may not load health */
     struct vhosts hosts;     /* from doctor_find_hosts; the caller releases them */
-    bool uses_socket;        /* their server is connected as setup does it */
+    bool has_exact_paths;    /* their server is connected as setup does it */
+    bool uses_cgi;           /* the web server runs the responder as plain CGI */
     bool has_cron;           /* cron runs, and has setup's jobs */
 };
 

@@ -156,6 +156,25 @@ static void check_scripts(struct doctor *d)
     }
 }
 
+/* Under plain CGI, nothing but cron retries an event or sends an alert. */
+static void check_cgi(struct doctor *d)
+{
+    const bool has_jobs = access(SETUP_CRON_FILE, F_OK) == 0;
+
+    d->has_cron = has_jobs && service_is_running("cron");
+    if (!has_jobs)
+        doctor_report(d, DOCTOR_NOTE, "services",
+                      SETUP_CRON_FILE " is missing: unless you have cron jobs of your own, run "
+                                      "sudo hookonce setup --yes --start");
+    else if (service_is_stopped("cron"))
+        fail_stopped(d, "services", "cron", "nothing is retried on time");
+    else if (service_is_disabled("cron"))
+        fail_disabled(d, "services", "cron");
+    if (!service_has_systemd() && service_is_running("postgresql") &&
+        service_is_disabled("postgresql"))
+        fail_disabled(d, "services", "postgresql");
+}
+
 /* Unless hookonce's script is in use, another supervisor may run the services, such as a
  * container's, and their scripts would not know. */
 static bool uses_script(void)
@@ -168,14 +187,19 @@ void doctor_services(struct doctor *d, const char *path)
 {
     const struct web_server *server;
 
-    if (strncmp(path, "/etc/", strlen("/etc/")) != 0 || !(service_has_systemd() || uses_script()))
+    d->uses_cgi = web_server_of(path) != NULL && web_server_with_cgi() != NULL;
+    if (strncmp(path, "/etc/", strlen("/etc/")) != 0 ||
+        !(service_has_systemd() || uses_script() ||
+          (d->uses_cgi && access(SETUP_CRON_FILE, F_OK) == 0)))
         return;
     server = web_server_configured();
     check_web_server(d, server);
     check_selinux(d);
+    if (d->uses_cgi)
+        check_cgi(d);
     if (service_has_systemd())
         check_units(d, server);
-    else
+    else if (!d->uses_cgi)
         check_scripts(d);
 }
 

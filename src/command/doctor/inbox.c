@@ -31,6 +31,8 @@ static void report_programs(struct doctor *d, const struct conf *conf, const str
 {
     if (health->responders > 0)
         doctor_report(d, DOCTOR_OK, "responders", "%" PRId64 " running", health->responders);
+    else if (d->uses_cgi)
+        doctor_report(d, DOCTOR_OK, "responders", "the web server starts them as plain CGI");
     else if (health->gone_seconds < 0)
         doctor_report(d, DOCTOR_NOTE, "responders",
                       "none seen recently, which is normal with plain CGI or just after startup");

@@ -186,7 +186,7 @@ void doctor_login(struct doctor *d, const char *path, const char *user)
                       ", add %s in %s, and reload %s; see release 1.3.0 in %s",
                       server->login_lines, dashboard_file(server), server->unit,
                       installed_guide("CHANGELOG.md", guide));
-    else if (web_server_uses(server, &server->dashboard, SERVICES_DASHBOARD_SOCKET))
+    else if (d->uses_cgi || web_server_uses(server, &server->dashboard, SERVICES_DASHBOARD_SOCKET))
         check_logins(d, server, user);
     check_https(d, server);
 }

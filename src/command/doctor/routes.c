@@ -154,7 +154,10 @@ void doctor_find_hosts(struct doctor *d, const char *path)
     const struct web_server *server = web_server_of(path);
 
     vhosts_init(&d->hosts, server);
-    d->uses_socket = server != NULL && web_server_uses(server, &server->responder, SERVICES_SOCKET);
+    if (server != NULL && d->uses_cgi) /* only the pattern of setup has this prefix */
+        d->has_exact_paths = web_server_uses(server, &server->responder, "^(?:/hookonce/");
+    else if (server != NULL)
+        d->has_exact_paths = web_server_uses(server, &server->responder, SERVICES_SOCKET);
 }
 
 void doctor_routes(struct doctor *d, const struct conf *conf)
@@ -167,6 +170,6 @@ void doctor_routes(struct doctor *d, const struct conf *conf)
         const struct conf_endpoint *e = &conf->endpoints[i];
 
         if (e->wrong == NULL && conf_has_path(e))
-            check_route(d, conf, &d->hosts, e->path, d->uses_socket);
+            check_route(d, conf, &d->hosts, e->path, d->has_exact_paths);
     }
 }

@@ -1,4 +1,4 @@
--- The queries of database.c. Each returns the statement that creates an object, or no row if the object exists.
+-- The queries of database.c. The first three return the statement that creates something, or no row if it exists.
 
 -- name: create_role
 SELECT format('CREATE ROLE %I LOGIN', $name::text)
@@ -16,3 +16,26 @@ SELECT format('CREATE DATABASE %I ENCODING ''UTF8'' TEMPLATE template0', $name::
   FROM pg_database AS template, portable
  WHERE template.datname = 'template0'
    AND NOT EXISTS (SELECT FROM pg_database WHERE datname = $name)
+
+-- name: lend_role
+SELECT format('GRANT hookonce TO %I', $name::text)
+ WHERE NOT EXISTS (SELECT FROM pg_auth_members
+                    WHERE roleid = to_regrole('hookonce') AND member = to_regrole(quote_ident($name::text)))
+
+-- name: lent_role
+-- Returns a row if the role is a member of the role hookonce, with the statement that ends that.
+SELECT format('REVOKE hookonce FROM %I', $name::text)
+  FROM pg_auth_members
+ WHERE roleid = to_regrole('hookonce') AND member = to_regrole(quote_ident($name::text))
+
+-- name: sessions_of_role
+-- Counts the sessions in which hookonce's programs have this role.
+SELECT count(*) FROM pg_stat_activity WHERE usename = $name::name AND application_name LIKE 'hookonce%'
+
+-- name: retire_daemons
+-- Keeps the health check from missing the programs that were stopped on purpose. The last heartbeats of the worker and
+-- the dispatcher then count as a scheduled run, from which the check begins to wait for cron.
+WITH responders AS (DELETE FROM webhook_responders WHERE ended_at IS NOT NULL AND spool_files IS NULL),
+     reports AS (DELETE FROM webhook_workers WHERE queue = 'outdated')
+UPDATE webhook_workers SET daemon = false
+ WHERE queue IN ('receipts', 'messages') AND daemon AND alive_until <= now()

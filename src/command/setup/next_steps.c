@@ -25,10 +25,15 @@ static void print_enabling(const struct setup *s, const struct snippet *snippet)
         printf("   sudo %s\n", snippet->kind->enable);
 }
 
+const char *setup_modules_command(const struct setup *s)
+{
+    return s->cgi ? s->server->cgi.modules : s->server->modules;
+}
+
 void setup_print_enabling(const struct setup *s)
 {
-    if (s->server->modules != NULL)
-        printf("   sudo %s\n", s->server->modules);
+    if (setup_modules_command(s) != NULL)
+        printf("   sudo %s\n", setup_modules_command(s));
     print_enabling(s, &s->responder);
     if (s->login != NULL)
         print_enabling(s, &s->dashboard);
@@ -122,6 +127,8 @@ static void print_start_steps(const struct setup *s, const struct conf *conf)
     if (!s->root)
         printf("   configure the web server for hookonce.fcgi, and cron for the worker: see %s\n",
                installed_guide("deploy/servers.md", path));
+    else if (s->cgi)
+        print_command(SERVICE_START, "cron");
     else if (setup_uses_run_scripts(s))
         print_run_script_steps(s);
     else if (s->supervised && supervisor_socket() == NULL)
@@ -282,8 +289,10 @@ static bool is_running(const struct setup *s)
 {
     if (s->supervised)
         return supervisor_socket() != NULL;
-    return setup_start_obstacle(s) == NULL &&
-           service_is_running(service_has_systemd() ? "hookonce.target" : "hookonce");
+    if (s->cgi)
+        return web_server_configured() != NULL && access(SETUP_CRON_FILE, F_OK) == 0 &&
+               service_is_running("cron");
+    return setup_start_obstacle(s) == NULL && service_is_running(service_of_hookonce());
 }
 
 /* Running programs read a changed configuration by themselves, but the web server does not. */

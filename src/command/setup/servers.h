@@ -17,13 +17,23 @@ struct web_edit {
     const char *from, *to;
 };
 
-/* The configuration that passes requests to one of hookonce's sockets. */
+/* The configuration that passes requests to one of hookonce's programs. */
 struct web_snippet {
     const char *file;             /* where setup writes it */
     const char *source;           /* the shipped file that has it, below a mark */
     const char *enable, *link;    /* the command that enables it, and what that creates; or NULL */
     const struct web_edit *edits; /* replace the shipped prefix with a pattern; end with NULL */
     const char *preamble;         /* lines to put before the shipped text; or NULL */
+    /* For plain CGI: the program that it runs, and a directive that no other kind of snippet has.
+     */
+    const char *program, *directive;
+};
+
+/* What takes the place of a server's members of the same names under plain CGI. */
+struct web_cgi {
+    const char *user; /* a shell command that prints its user; NULL: setup has no CGI for it */
+    const char *modules;
+    struct web_snippet responder, dashboard;
 };
 
 struct web_server {
@@ -37,6 +47,7 @@ struct web_server {
     const char *tail;        /* what follows the snippet in a shipped file */
     const char *active[3];   /* patterns of the configuration files in use */
     struct web_snippet responder, dashboard;
+    struct web_cgi cgi;
 };
 
 /* Prefers the layout that is installed. Returns NULL for an unknown name. */
@@ -48,12 +59,21 @@ const struct web_server *web_server_configured(void) MUST_CHECK;
 /* Likewise, but NULL for any other file than /etc/hookonce.conf, which the snippets serve. */
 const struct web_server *web_server_of(const char *conf_path) MUST_CHECK;
 
+/* Returns the server whose snippet runs the responder as plain CGI. NULL: there is none, or
+ * hookonce's services run all the same. */
+const struct web_server *web_server_with_cgi(void) MUST_CHECK;
+
 /* Returns another server that runs and passes requests to the responder's socket, or NULL. */
 const struct web_server *web_server_beside(const struct web_server *server) MUST_CHECK;
 
 /* Asks the server for the group that it runs as. False: it names none that exists, as when its
  * configuration has an error. */
 bool web_server_group(const struct web_server *server, char name[USER_NAME_MAX]) MUST_CHECK;
+/* Likewise for the user that it runs CGI programs as, which is "" if that is unknown or root. */
+void web_server_user(const struct web_server *server, char name[USER_NAME_MAX]);
+
+/* Returns whether the file of a snippet for plain CGI is of that kind. */
+bool web_snippet_is_cgi(const struct web_snippet *cgi) MUST_CHECK;
 
 /* Returns whether one of a web server's files has the text outside a comment. */
 bool web_file_mentions(const char *path, const char *text) MUST_CHECK;

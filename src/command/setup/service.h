@@ -18,6 +18,9 @@ bool service_has_systemd(void) MUST_CHECK;
 /* Returns whether systemd does not run, and the host has Debian's tools for init scripts. */
 bool service_has_scripts(void) MUST_CHECK;
 
+/* Returns the service that stands for all of hookonce's resident processes. */
+const char *service_of_hookonce(void) MUST_CHECK;
+
 /* Under systemd, name may be a pattern, of which one match suffices. */
 bool service_is_running(const char *name) MUST_CHECK;
 bool service_is_stopped(const char *name) MUST_CHECK;

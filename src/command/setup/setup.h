@@ -14,8 +14,9 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define SETUP_DRAIN        "20s"     /* the value of drain for a forward without a daemon */
-#define SETUP_TEMPORARY    ".setup~" /* ends the names of setup's own files, unlike a draft's */
+#define SETUP_USER         "hookonce" /* the default user of the programs, and its role */
+#define SETUP_DRAIN        "20s"      /* the value of drain for a forward without a daemon */
+#define SETUP_TEMPORARY    ".setup~"  /* ends the names of setup's own files, unlike a draft's */
 #define SETUP_SCHEMA_MAX   64
 #define SETUP_PACKAGES_MAX 64
 #define SETUP_MESSAGE_MAX  (2 * CONF_PATH_MAX)
@@ -39,7 +40,11 @@ struct setup {
     const char *conf; /* the configuration's path */
     bool named;       /* the programs read conf only if HOOKONCE_CONF names it */
     bool supervised;  /* the administrator's own supervisor runs them (supervisor.h) */
-    const char *name; /* the endpoint's name; NULL: no endpoint is set up */
+    bool cgi;         /* the web server runs them as plain CGI, and cron does the periodic work */
+    bool chooses;     /* --cgi or --fastcgi has decided that */
+    bool switches;    /* it has, for an existing installation, which --start then changes */
+    char web_user[USER_NAME_MAX]; /* the web server's user, if that choice needs it; else "" */
+    const char *name;             /* the endpoint's name; NULL: no endpoint is set up */
     const char *path;
     const char *forward;                  /* the application's URL; NULL: none */
     bool once;                            /* the application confirms forwards */
@@ -79,6 +84,14 @@ enum status setup_user(const struct setup *s) MUST_CHECK;
 bool setup_is_service_user(const struct setup *s) MUST_CHECK;
 /* Creates that directory for the service's user, unless it exists. Only warns if it cannot. */
 void setup_home(const struct setup *s);
+
+/* Decides between FastCGI and plain CGI, by the options or else as the installation has it. */
+enum status setup_choose_interface(struct setup *s, bool cgi, bool fastcgi) MUST_CHECK;
+/* Once s->server is known: checks that it suits that decision, and changes s->user to suit it. */
+enum status setup_fit_interface(struct setup *s) MUST_CHECK;
+/* Under systemd, these turn the jobs of the cron file on, and off in favour of the units. */
+enum status setup_jobs_to_cron(const struct setup *s) MUST_CHECK;
+enum status setup_jobs_to_units(const struct setup *s) MUST_CHECK;
 
 /* Selects an endpoint of the existing configuration to be extended. */
 enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e) MUST_CHECK;
@@ -121,6 +134,10 @@ enum status setup_files(const struct setup *s) MUST_CHECK;
 
 /* Adds the key drain to the configuration. */
 enum status setup_drain(const struct setup *s) MUST_CHECK;
+/* Removes that line again, if it still has setup's value. */
+enum status setup_remove_drain(const struct setup *s) MUST_CHECK;
+/* Sends the log to syslog, because a web server loses most of what a CGI program logs. */
+enum status setup_syslog(const struct setup *s) MUST_CHECK;
 
 /* Chooses a separate schema for a new inbox if the database has other tables, and the session names
  * no schema. chosen is "" otherwise, and after a warning that the role may not create one. */
@@ -140,6 +157,11 @@ enum status setup_check_database(const struct setup *s, const struct conf *conf)
  */
 enum status setup_database(const struct setup *s, const struct conf *conf,
                            char chosen[SETUP_SCHEMA_MAX]) MUST_CHECK;
+
+/* After a change to plain CGI: tells the health check that the services have stopped for good. */
+enum status setup_retire_daemons(const struct setup *s, const struct conf *conf) MUST_CHECK;
+/* After a change to FastCGI: takes the privileges of hookonce's role from the web server's. */
+enum status setup_release_web_role(const struct setup *s, const struct conf *conf) MUST_CHECK;
 
 /* For root and a new configuration. The first fails if s->database names a file by a path that
  * leads the services elsewhere, and the second if s->user cannot connect with it. */
@@ -181,10 +203,12 @@ bool setup_find_failed_socket(char message[SETUP_MESSAGE_MAX]) MUST_CHECK;
 
 /* Returns whether an init script and cron take the place of the systemd units. */
 bool setup_uses_scripts(const struct setup *s) MUST_CHECK;
+/* Returns whether cron does the periodic work: with those scripts, or under plain CGI. */
+bool setup_uses_cron(const struct setup *s) MUST_CHECK;
 /* Returns whether packages that those need are missing, and writes their names. */
 bool setup_lacks_packages(const struct setup *s, char names[SETUP_PACKAGES_MAX]) MUST_CHECK;
 /* Writes the init script and the cron jobs, unless they exist. With the run scripts, writes only
- * the cron jobs that those leave undone. */
+ * the cron jobs that those leave undone. Plain CGI has no init script. */
 enum status setup_scripts(const struct setup *s) MUST_CHECK;
 /* Returns whether the administrator's supervisor runs hookonce with the shipped run scripts. */
 bool setup_uses_run_scripts(const struct setup *s) MUST_CHECK;
@@ -198,9 +222,13 @@ enum status setup_check_new_user(const struct setup *s) MUST_CHECK;
 /* Fails if s->user would lack a secret or the database after a move. Changes nothing. */
 enum status setup_check_move(const struct setup *s, const struct conf *conf,
                              const char *previous) MUST_CHECK;
-/* Gives the previous user's files and state to s->user. The services must be stopped. */
+/* Gives the previous user's files and state to s->user. Only responders and the
+ * dashboard may run meanwhile: they keep the configuration that they have read. */
 enum status setup_move(const struct setup *s, const struct conf *conf,
                        const char *previous) MUST_CHECK;
+/* Gives s->user the files that the previous user's responders have spooled during the move. */
+enum status setup_move_again(const struct setup *s, const struct conf *conf,
+                             const char *previous) MUST_CHECK;
 /* Checks and makes the move that --user asks for, if any, for run scripts that are stopped. */
 enum status setup_move_supervised(const struct setup *s, const struct conf *conf) MUST_CHECK;
 
@@ -209,9 +237,11 @@ const char *setup_start_obstacle(const struct setup *s) MUST_CHECK;
 /* Starts the services, tests and reloads the web server, and runs doctor. */
 enum status setup_start(const struct setup *s) MUST_CHECK;
 /* Gives the user of --user to systemd's units, if there are any, and starts or stops none. A timer,
- * such as that of reconcile, may be enabled beside the run scripts. */
+ * such as that of reconcile, may be enabled beside the run scripts or plain CGI. */
 enum status setup_name_user_in_units(const struct setup *s) MUST_CHECK;
 
+/* Returns the command that enables the web server's modules for the snippets, or NULL. */
+const char *setup_modules_command(const struct setup *s) MUST_CHECK;
 /* Prints how to enable the web server's snippets. */
 void setup_print_enabling(const struct setup *s);
 /* Prints the steps of a usable endpoint that declares a rule. steps: as for setup_step. */
@@ -219,6 +249,9 @@ void setup_print_rule_steps(const struct setup *s, const struct conf *conf,
                             const struct conf_endpoint *e, int *steps);
 /* Prints the remaining steps. conf: from setup_load_conf. */
 void setup_print_next_steps(const struct setup *s, const struct conf *conf);
+
+/* Returns whether others than this user may be in its group, which must then not read its files. */
+bool setup_group_is_shared(const struct setup *s, const char *user) MUST_CHECK;
 
 /* These write a file atomically, and report failures. A file that exists keeps its owner, group and
  * mode. */

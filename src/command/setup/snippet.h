@@ -30,6 +30,11 @@ struct snippet {
 enum status snippet_load(struct snippet *snippet, const struct web_server *server,
                          const struct web_snippet *kind, const char *start, bool in_use) MUST_CHECK;
 
+/* Gives the snippet the text of another kind for the same file, with the same pattern. Reports a
+ * file with a directive that its present kind does not have, because that would be lost. */
+enum status snippet_convert(struct snippet *snippet, const struct web_server *server,
+                            const struct web_snippet *kind) MUST_CHECK;
+
 /* Replaces every occurrence in the text of the shipped file path. Reports a text that has none. */
 enum status snippet_edit(struct buf *text, const char *from, const char *to,
                          const char *path) MUST_CHECK;

@@ -54,15 +54,38 @@ static bool private_readers_of(const struct setup *s, const char *path, struct r
            !excludes_services(s, readers);
 }
 
+static bool has_other_member(const struct group *group, const char *user)
+{
+    const struct passwd *other;
+    bool found = false;
+
+    for (char *const *member = group->gr_mem; *member != NULL; member++)
+        found |= strcmp(*member, user) != 0;
+    setpwent();
+    while (!found && (other = getpwent()) != NULL)
+        found = other->pw_gid == group->gr_gid && strcmp(other->pw_name, user) != 0;
+    endpwent();
+    return found;
+}
+
+/* People are added to the web server's group to edit its sites, and not to read hookonce's secrets.
+ */
+bool setup_group_is_shared(const struct setup *s, const char *user)
+{
+    const struct passwd *account = getpwnam(user);
+    const struct group *group = account != NULL ? getgrgid(account->pw_gid) : NULL;
+
+    return group == NULL || strcmp(group->gr_name, user) != 0 ||
+           (s->cgi && has_other_member(group, user));
+}
+
 /* Returns whether the user, instead of root, should own the files: the user already owns the
  * configuration, or has no private group. */
-static bool user_owns(const struct setup *s, const struct passwd *user)
+static bool user_owns(const struct setup *s, uid_t user)
 {
-    const struct group *group = getgrgid(user->pw_gid);
     struct stat st;
 
-    return group == NULL || strcmp(group->gr_name, user->pw_name) != 0 ||
-           (stat(s->conf, &st) == 0 && st.st_uid == user->pw_uid);
+    return (stat(s->conf, &st) == 0 && st.st_uid == user) || setup_group_is_shared(s, s->user);
 }
 
 /* A new private file is for those who can read the configuration, or else for the programs' user.
@@ -74,12 +97,13 @@ static void choose_private_readers(const struct setup *s, struct readers *reader
     if (private_readers_of(s, s->conf, readers))
         return;
     user = s->root ? getpwnam(s->user) : NULL;
-    if (user == NULL)
+    if (user == NULL) {
         *readers = (struct readers){.user = (uid_t)-1, .group = (gid_t)-1, .mode = 0600};
-    else if (user_owns(s, user))
-        *readers = (struct readers){.user = user->pw_uid, .group = user->pw_gid, .mode = 0600};
-    else
-        *readers = (struct readers){.user = 0, .group = user->pw_gid, .mode = 0640};
+        return;
+    }
+    *readers = (struct readers){.user = user->pw_uid, .group = user->pw_gid, .mode = 0600};
+    if (!user_owns(s, readers->user))
+        *readers = (struct readers){.user = 0, .group = readers->group, .mode = 0640};
 }
 
 /* A host may give files a group that their owner is not in. That matters only if it has other

@@ -130,7 +130,7 @@ class Names(unittest.TestCase):
 
     def test_a_first_setup_names_the_endpoint(self):
         """Its default is the provider's name."""
-        commands = self.found(r"(?m)^ *sudo hookonce setup(?! --yes (?:--start|(?:--start )?--user \w+)$).*")  # those only start or move the services
+        commands = self.found(r"(?m)^ *sudo hookonce setup(?! --yes (?:--start(?: --cgi| --fastcgi)?|(?:--start )?--user \w+)$).*")  # those only start or move the services
         self.assertIn("README.md", dict(commands))
         second = {"shops.md": "shop"}  # these guides add an endpoint to an installation
         self.assertEqual([(file, command) for file, command in commands if "--endpoint " + second.get(file, "billing") not in command], [])

@@ -1,0 +1,99 @@
+/* Chooses between FastCGI and plain CGI. Under plain CGI, the web server starts the programs as its
+ * own user, and cron does the periodic work. The responder's snippet is the record of the choice.
+ */
+#include "setup.h"
+
+#include "cli/cmd.h"
+#include "cli/installed.h"
+#include "service.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#define SITES "/etc/hookonce/sites"
+
+static const char *option_of(const struct setup *s)
+{
+    return s->cgi ? "--cgi" : "--fastcgi";
+}
+
+enum status setup_choose_interface(struct setup *s, bool cgi, bool fastcgi)
+{
+    const bool exists = access(s->conf, F_OK) == 0;
+    const bool has_cgi = s->root && !s->named && !s->supervised && web_server_with_cgi() != NULL;
+
+    s->chooses = cgi || fastcgi;
+    s->cgi = s->chooses ? cgi : has_cgi;
+    s->switches = s->chooses && exists && s->start;
+    if (cgi && fastcgi)
+        return cmd_fail(ST_USAGE, "give either --cgi or --fastcgi");
+    if (cgi && setup_start_obstacle(s) != NULL)
+        return cmd_fail(ST_USAGE, "--cgi needs %s", setup_start_obstacle(s));
+    if (!exists || s->switches)
+        return ST_OK;
+    s->chooses = false;
+    if (s->cgi != has_cgi)
+        return cmd_fail(ST_USAGE, "%s changes how hookonce runs, so it needs --start",
+                        option_of(s));
+    return ST_OK;
+}
+
+static enum status check_server(const struct setup *s)
+{
+    char guide[CONF_PATH_MAX];
+
+    if (s->server != NULL && s->server->cgi.user != NULL)
+        return ST_OK;
+    return cmd_fail(ST_USAGE,
+                    "setup configures plain CGI only for Apache and lighttpd in Debian's layout: "
+                    "%s, or see \"Connect a web server\" in %s",
+                    s->chooses ? "omit --cgi" : "add --fastcgi --start",
+                    installed_guide("deploy/servers.md", guide));
+}
+
+/* The change to plain CGI stops the services. */
+static enum status check_services_unused(const struct setup *s)
+{
+    const struct web_server *other = web_server_beside(s->server);
+
+    if (other != NULL)
+        return cmd_fail(ST_USAGE, "--cgi would stop the responder that %s uses: stop %s first",
+                        other->unit, other->unit);
+    if (access(SITES, F_OK) == 0)
+        return cmd_fail(ST_USAGE, "--cgi would stop the services of the sites in " SITES);
+    return ST_OK;
+}
+
+static enum status use_web_user(struct setup *s)
+{
+    if (s->web_user[0] == '\0')
+        return cmd_fail(ST_CONF, "%s does not say which user it runs as: check it with sudo %s",
+                        s->server->unit, s->server->test);
+    if (s->user_given && strcmp(s->user, s->web_user) != 0)
+        return cmd_fail(ST_USAGE, "%s runs CGI programs as %s: omit --user", s->server->unit,
+                        s->web_user);
+    s->user = s->web_user;
+    s->user_given = true;
+    return ST_OK;
+}
+
+enum status setup_fit_interface(struct setup *s)
+{
+    const bool sets_cgi_up = s->cgi && (s->chooses || !s->repeats);
+
+    if (sets_cgi_up || (s->cgi && s->server != NULL))
+        TRY(check_server(s));
+    if (s->cgi && s->switches)
+        TRY(check_services_unused(s));
+    if (s->switches && s->server == NULL)
+        return cmd_fail(ST_USAGE, "%s needs the web server: omit --server none", option_of(s));
+    if (sets_cgi_up || s->switches)
+        web_server_user(s->server, s->web_user);
+    if (sets_cgi_up)
+        return use_web_user(s);
+    if (s->switches && !s->user_given && strcmp(s->user, s->web_user) == 0) {
+        s->user = SETUP_USER;
+        s->user_given = true;
+    }
+    return ST_OK;
+}
