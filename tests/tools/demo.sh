@@ -286,7 +286,7 @@ sed -n "${without_prefix}p" "$log" | tail -n 4
 cat <<TEXT
 
 Running: $url
-  dashboard   http://admin:$(cat "$demo/hookonce/password")@127.0.0.1:$port/hooks/
+  dashboard   http://admin:$(cat "$demo/hookonce/password")@127.0.0.1:$port/hookonce/dashboard/
   send more   $hookonce send --config $conf \\
                   --url $url $events/*.json
   status      $hookonce status --config $conf

@@ -6,7 +6,7 @@
 
 #include "process.h"
 
-#define WEB_SERVER_DASHBOARD "/hooks"
+#define WEB_SERVER_DASHBOARD "/hookonce/dashboard"
 #define WEB_SERVER_LOGIN     "admin"
 
 struct web_server {

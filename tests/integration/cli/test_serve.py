@@ -38,7 +38,9 @@ class Serve(ServeCase):
         self.says(1, "already running as process %d" % self.serve.process.pid, "serve", *STRIPE, "--port", "0")
 
         login = {"Authorization": "Basic " + base64.b64encode(b"admin:" + self.shown(r"password (\w+)")[1].encode()).decode()}
-        self.assertEqual([hook.http(self.port, method="GET", path="/hooks/", headers=each).status for each in (None, login)], [401, 200])
+        self.shown("dashboard +http://127.0.0.1:%d/hookonce/dashboard/" % self.port)
+        for path, status in ("/hookonce/dashboard/", 200), ("/hookonce/dashboard", 303), ("/hooks/", 200):
+            self.assertEqual([hook.http(self.port, method="GET", path=path, headers=each).status for each in (None, login)], [401, status])
         listeners = re.findall(r"(\w+):%04X \S+ 0A " % self.port, "".join(table.read_text() for table in pathlib.Path("/proc/net").glob("tcp*")))
         self.assertEqual(listeners, ["0100007F"])
         parts = self.serve.descendants()
