@@ -38,4 +38,44 @@ BEGIN
     END LOOP;
 END $$;
 
+-- For each endpoint, how far its latest rotation of a secret has come.
+CREATE TABLE IF NOT EXISTS hookonce_rotations (
+    endpoint    text        NOT NULL,
+    rotation    integer     NOT NULL,
+    started_at  timestamptz NOT NULL DEFAULT now(),
+    checked_at  timestamptz NOT NULL DEFAULT now(),
+    verified_at timestamptz,
+    old_used_at timestamptz,
+    expired_at  timestamptz,
+    error       text,
+    PRIMARY KEY (endpoint)
+);
+
+-- For each forward, the last request that was signed with the new secret of a rotation alone.
+CREATE TABLE IF NOT EXISTS hookonce_secret_tests (
+    sink     text        NOT NULL,
+    rotation integer     NOT NULL,
+    message  bigint      NOT NULL,
+    tried_at timestamptz NOT NULL DEFAULT now(),
+    accepted boolean,
+    PRIMARY KEY (sink)
+);
+
+-- The roles that may run the health check or the dispatcher get what these need. Default privileges grant nothing.
+DO $$
+DECLARE
+    given record;
+BEGIN
+    FOR given IN SELECT DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END AS role
+                   FROM pg_class, aclexplode(relacl)
+                  WHERE oid = ANY ('{hookonce_rotations,hookonce_secret_tests}'::regclass[]) AND grantee <> relowner LOOP
+        EXECUTE format('REVOKE ALL ON hookonce_rotations, hookonce_secret_tests FROM %s', given.role);
+    END LOOP;
+    FOR given IN SELECT grantee::regrole AS role, privilege_type FROM pg_class, aclexplode(relacl)
+                  WHERE oid = 'hookonce_sinks'::regclass AND grantee NOT IN (0, relowner)
+                    AND privilege_type IN ('SELECT', 'INSERT', 'UPDATE') LOOP
+        EXECUTE format('GRANT %s ON hookonce_rotations, hookonce_secret_tests TO %s', given.privilege_type, given.role);
+    END LOOP;
+END $$;
+
 INSERT INTO hookonce_versions (version, name) VALUES (54, 'operations');

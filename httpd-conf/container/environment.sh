@@ -82,9 +82,11 @@ print_configuration() {
     if [[ $spools == on || -d $spool ]]; then
         echo "spool = $spool"
     fi
+    [ -z "${HOOKONCE_APPLICATION_SECRET:-}" ] || echo "application_secret = env:HOOKONCE_APPLICATION_SECRET"
     printf '%s\n' "database = env:DATABASE_URL" "healthz = on" \
         "dashboard_operators = admin" "" "[endpoint ${HOOKONCE_ENDPOINT:-$provider}]" "path = /webhooks/$provider" \
         "provider = $provider" "secret = env:HOOKONCE_SECRET"
+    [ -z "${HOOKONCE_OLD_SECRET:-}" ] || echo "old_secret = env:HOOKONCE_OLD_SECRET"
     # Supabase treats the response as a decision, which a spooled delivery cannot give.
     [[ -z $spools || $provider == supabase ]] || echo "spool = $spools"
     [ -z "${HOOKONCE_URL:-}" ] || echo "url = $HOOKONCE_URL"

@@ -15,7 +15,7 @@ struct secrets {
     struct {
         char *text; /* ends with a NUL, which len does not count */
         size_t len;
-    } of[SECRETS_MAX];
+    } of[2 * SECRETS_MAX]; /* a list that borrows its texts may join two others */
 };
 
 /* Adds a copy of the text. ST_CONF: the text is empty, or there are SECRETS_MAX already.

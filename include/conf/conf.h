@@ -98,6 +98,21 @@ struct conf_forwards {
 #define CONF_SEVERAL_SECRETS                                                                       \
     "the secrets of endpoint %s are equally trusted: an event that any of them verifies is forwarded as genuine. A test mode or another account needs an endpoint of its own"
 
+/* The replacement of an endpoint's secret (conf/rotation.h). */
+struct conf_rotation {
+    struct conf_secrets written; /* the values of the key "old_secret" */
+    enum {
+        ROTATION_NONE,   /* there is no old secret, or all have expired */
+        ROTATION_OPEN,   /* an old secret is still valid */
+        ROTATION_UNKNOWN /* this process cannot read the secrets */
+    } state;
+    /* For an open rotation: */
+    int id;        /* changes with any of the secrets, and is too short to reveal one */
+    int first_old; /* the index in policy.secrets from which the old secrets follow the new one */
+    const char *marks[SECRETS_MAX]; /* for each of written, the file that would expire it; NULL: it
+                                       has expired */
+};
+
 struct conf_endpoint {
     const char *name;    /* stored in the column "endpoint" of receipts */
     const char *wrong;   /* why the endpoint is unusable, with file and line; or NULL */
@@ -149,6 +164,7 @@ struct conf_endpoint {
     bool api_inaccessible; /* as inaccessible, for api_error */
     int line;              /* of the section */
     struct conf_secrets written, written_key, written_token, written_certificate;
+    struct conf_rotation rotation;
     const struct preset *preset; /* NULL for provider hmac */
     struct scheme own;    /* the keys that describe the signature; for hmac, the whole scheme */
     struct scheme row;    /* the built-in scheme, with the overrides from own */
@@ -342,6 +358,8 @@ struct conf {
     const char *schema; /* of hookonce's tables; NULL: rely on the search_path */
     /* What precedes an endpoint's path in its URL; NULL: not given. */
     const char *base_url;
+    struct conf_secrets written_application; /* the key "application_secret" */
+    struct secrets application_secrets;      /* read only if a sink uses them */
     struct conf_spool spool;
     struct conf_alerts alerts;
     /* The first error of each job that no section holds; NULL: none. */
@@ -459,6 +477,11 @@ bool conf_can_route(const struct conf *conf) MUST_CHECK;
 bool conf_sink_is_usable(const struct conf_sink *sink) MUST_CHECK;
 /* Returns whether a configuration, which may be NULL, has such a sink. */
 bool conf_can_dispatch(const struct conf *conf) MUST_CHECK;
+/* Returns whether the key "application_secret" applies to a sink, whether or not it is set: the
+ * sink is a forward to a URL, has no secret of its own, and has no tenants. */
+bool conf_sink_shares_secret(const struct conf_sink *sink) MUST_CHECK;
+/* Returns whether it applies, and is set. */
+bool conf_sink_has_application_secret(const struct conf_sink *sink) MUST_CHECK;
 /* Returns whether a forward is signed for a URL that its route may not expect, because the provider
  * signs the URL and sign_url is not set. The forward's endpoint must have no error. */
 bool conf_sink_may_sign_wrong_url(const struct conf_sink *sink) MUST_CHECK;

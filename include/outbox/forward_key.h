@@ -10,7 +10,8 @@
 #define FORWARD_KEY_LEN 64 /* lowercase hex digits */
 
 /* Returns the secrets that sign keys: the sink's or else the endpoint's, without public keys and
- * identifiers. sink may be NULL. The result borrows its texts, and must not be released. */
+ * identifiers, and then the application's, if they apply to the sink. sink may be NULL. The result
+ * borrows its texts, and must not be released. */
 struct secrets forward_key_secrets(const struct conf_sink *sink,
                                    const struct scheme_policy *endpoint) MUST_CHECK;
 

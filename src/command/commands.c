@@ -7,14 +7,15 @@
 static const struct cmd cmd_help_row, cmd_completion_row;
 
 const struct cmd *const commands[] = {
-    &cmd_serve,    &cmd_setup,       &cmd_migrate,  &cmd_providers,      &cmd_config,
-    &cmd_doctor,   &cmd_worker,      &cmd_dispatch, &cmd_status,         &cmd_causes,
-    &cmd_alerts,   &cmd_rejected,    &cmd_page,     &cmd_list,           &cmd_find,
-    &cmd_tail,     &cmd_export,      &cmd_show,     &cmd_preview,        &cmd_retry,
-    &cmd_skip,     &cmd_pause,       &cmd_resume,   &cmd_forward,        &cmd_review,
-    &cmd_variants, &cmd_outbox,      &cmd_log,      &cmd_handlers,       &cmd_reconcile,
-    &cmd_purge,    &cmd_erase,       &cmd_backup,   &cmd_sign,           &cmd_send,
-    &cmd_trigger,  &cmd_check_route, &cmd_selftest, &cmd_completion_row, &cmd_help_row,
+    &cmd_serve,    &cmd_setup,    &cmd_migrate,     &cmd_providers, &cmd_config,
+    &cmd_doctor,   &cmd_worker,   &cmd_dispatch,    &cmd_status,    &cmd_causes,
+    &cmd_alerts,   &cmd_rejected, &cmd_page,        &cmd_list,      &cmd_find,
+    &cmd_tail,     &cmd_export,   &cmd_show,        &cmd_preview,   &cmd_retry,
+    &cmd_skip,     &cmd_pause,    &cmd_resume,      &cmd_forward,   &cmd_review,
+    &cmd_variants, &cmd_outbox,   &cmd_log,         &cmd_handlers,  &cmd_reconcile,
+    &cmd_purge,    &cmd_erase,    &cmd_rotate,      &cmd_backup,    &cmd_sign,
+    &cmd_send,     &cmd_trigger,  &cmd_check_route, &cmd_selftest,  &cmd_completion_row,
+    &cmd_help_row,
 };
 const size_t commands_count = ARRAY_LEN(commands);
 

@@ -272,6 +272,10 @@ static void check_tenants(struct conf_reader *r, struct conf_endpoint *e)
     }
     check_overlap(r, e);
     check_tenant_file(r, "secret", &e->written);
+    if (e->rotation.written.count > 0)
+        conf_key_error(r, "old_secret", e->rotation.written.of[0].line,
+                       "old_secret cannot be used with {tenant}: to rotate a tenant's secret, put "
+                       "both in its file, one on each line");
     check_tenant_file(r, "api_key", &e->written_key);
     if (conf_is_per_tenant(&e->written_token))
         check_tenant_file(r, "verify_token", &e->written_token);
@@ -531,9 +535,12 @@ static void note_bot_token(struct conf_reader *r, const struct conf_endpoint *e)
 
 static void read_secrets(struct conf_reader *r, struct conf_endpoint *e)
 {
-    if (r->lookup->need == CONF_ALL_SECRETS ||
-        (r->lookup->need == CONF_SINKS_SECRETS && e->forwards.count > 0))
+    const bool needs_secrets = r->lookup->need == CONF_ALL_SECRETS ||
+                               (r->lookup->need == CONF_SINKS_SECRETS && e->forwards.count > 0);
+
+    if (needs_secrets)
         conf_read_secrets(r, "endpoint", e->name, &e->written, &e->policy);
+    conf_read_rotation(r, e, needs_secrets);
     note_bot_token(r, e);
     if (r->lookup->need == CONF_ALL_SECRETS)
         read_value(r, "api_key", &e->written_key, " \t\r\n", &e->api_key);

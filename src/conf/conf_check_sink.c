@@ -145,6 +145,7 @@ void conf_check_sink(struct conf_reader *r, struct conf_sink *sink)
     if (conf_reader_ok(r) && http && !conf_is_reference(sink->url.text) &&
         !conf_is_url(sink->url.text))
         resolve_url(r, sink); /* reports it also to the health check, which reads no secrets */
+    conf_read_application_secret(r, sink);
     if (r->lookup->need == CONF_NO_SECRETS)
         return;
     if (conf_reader_ok(r) && http)
@@ -498,7 +499,8 @@ static void note_several_secrets(struct conf_reader *r, const struct conf_endpoi
 {
     char note[CONF_ERROR_MAX];
 
-    if (e->written.count == 0 || (e->written.count == 1 && e->policy.secrets.count <= 1))
+    if (e->written.count == 0 || (e->written.count == 1 && e->policy.secrets.count <= 1) ||
+        e->rotation.state == ROTATION_OPEN)
         return;
     if (e->preset != NULL && e->preset->subaccounts)
         return;

@@ -311,6 +311,7 @@ bool conf_endpoint_files_ok(const struct conf_endpoint *e, char error[CONF_ERROR
         return conf_is_per_tenant(&e->written_token) ||
                files_ok(&e->written_token, HOLDS_SECRET, error);
     return files_ok(&e->written, conf_secret_holds(e->policy.scheme), error) &&
+           files_ok(&e->rotation.written, conf_secret_holds(e->policy.scheme), error) &&
            files_ok(&e->written_key, HOLDS_SECRET, error) &&
            files_ok(&e->written_token, HOLDS_SECRET, error);
 }
@@ -321,6 +322,9 @@ bool conf_sink_files_ok(const struct conf_sink *sink, char error[CONF_ERROR_MAX]
         if (!file_ok(sink->headers[i].written.text, HOLDS_SECRET, error))
             return false;
     }
+    if (conf_sink_has_application_secret(sink) &&
+        !files_ok(&sink->conf->written_application, HOLDS_SECRET, error))
+        return false;
     return files_ok(&sink->written, HOLDS_SECRET, error) &&
            file_ok(sink->url.text, HOLDS_SECRET, error);
 }

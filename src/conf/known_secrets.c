@@ -58,6 +58,7 @@ static void add_endpoint(struct redactor *r, const struct conf_endpoint *endpoin
     known_secrets_add_list(r, &endpoint->policy.secrets);
     if (endpoint->policy.secrets.count == 0)
         add_unloaded(r, &endpoint->written);
+    add_unloaded(r, &endpoint->rotation.written); /* a route may still quote an expired one */
     add_value(r, endpoint->policy.verify_token, &endpoint->written_token);
     add_value(r, endpoint->api_key, &endpoint->written_key);
 }
@@ -107,6 +108,9 @@ void known_secrets_add_conf(struct redactor *r, const struct conf *conf)
         add_endpoint(r, &conf->endpoints[i]);
     for (int i = 0; i < conf->sink_count; i++)
         add_own(r, &conf->sinks[i]);
+    known_secrets_add_list(r, &conf->application_secrets);
+    if (conf->application_secrets.count == 0)
+        add_unloaded(r, &conf->written_application);
     if (conf->database != NULL)
         add_database(r, conf->database);
 }

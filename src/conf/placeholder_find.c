@@ -137,6 +137,9 @@ bool placeholder_in_sink(const struct conf_sink *sink, char out[CONF_ERROR_MAX])
         if (find(&owner, "header", &sink->headers[i].written, check_header, out))
             return true;
     }
+    if (conf_sink_has_application_secret(sink))
+        return find_in_secrets(&owner, "application_secret", &sink->conf->written_application,
+                               check_placeholder, out);
     return find_in_secrets(&owner, "secret", &sink->written, check_placeholder, out);
 }
 
@@ -144,5 +147,8 @@ bool empty_secret_in_sink(const struct conf_sink *sink, char out[CONF_ERROR_MAX]
 {
     const struct owner owner = {sink->kind, sink->name, NULL};
 
+    if (conf_sink_has_application_secret(sink))
+        return find_in_secrets(&owner, "application_secret", &sink->conf->written_application,
+                               check_empty, out);
     return find_in_secrets(&owner, "secret", &sink->written, check_empty, out);
 }

@@ -73,6 +73,7 @@ static const struct finding_words {
     [FINDING_FORWARDS_ORPHANED] = {"# forward{|s} to @ cannot be sent", NULL},
     [FINDING_SINK_PAUSED] = {"Sink @ is paused, with # message{|s} pending", NULL},
     [FINDING_SINK_GONE] = {"Sink @ is gone, with # message{|s} pending", NULL},
+    [FINDING_ROTATION_UNFINISHED] = {"The old secret of @ is still valid", "Old secret"},
     [FINDING_LIBRARY_OUTDATED] = {"The application behind @ has an old library", "Old library"},
     [FINDING_REPEATABLE_READ] = {"The application behind @ may read old rows", "Isolation level"},
     [FINDING_NO_ROLLBACK] = {"The application behind @ cannot roll back", "Needs review"},

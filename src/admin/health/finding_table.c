@@ -148,6 +148,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_SINK_GONE] = {"sink_gone", "waiting", NULL, REMEDY_RESUME,
                            "correct the sink's url or its receiver, then resume it",
                            .label = "pending", .check_label = "waiting"},
+    [FINDING_ROTATION_UNFINISHED] = {"rotation_unfinished", "rotating", NULL, REMEDY_DOCTOR, ""},
     [FINDING_LIBRARY_OUTDATED] =
         {"library_outdated", "outdated", NULL, REMEDY_DOCTOR,
          "a newer library may treat your code differently, so first read the steps of each later release in the guide upgrading.md; "

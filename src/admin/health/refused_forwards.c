@@ -8,6 +8,25 @@
 
 enum { HEADERS_NAMED = 8 };
 
+/* With several endpoints, HOOKONCE_SECRET is probably another one's secret. The library then
+ * rejects every key, so nothing shows that the route has it. */
+static void explain_key(const struct refused_forwards *refused, struct buf *out)
+{
+    const struct conf_sink *sink = refused->sink;
+    const bool uses_library = sink->once == CONF_ONCE_ON || refused->has_confirmed;
+    const bool is_shared = scheme_shares_secret(sink->forwarded->policy.scheme);
+
+    if (conf_sink_has_application_secret(sink))
+        buf_text(out, " If the route calls once(), its HOOKONCE_SECRET must be the "
+                      "application_secret of the configuration.");
+    else if (conf_sink_shares_secret(sink) &&
+             (sink->conf->count > 1 || (uses_library && !is_shared)))
+        buf_text(out, " If the route calls once(), set application_secret in the configuration, "
+                      "and give its value to the application as HOOKONCE_SECRET.");
+    else if (uses_library && (is_shared || sink->written.count > 0))
+        buf_text(out, " The application's HOOKONCE_SECRET must have it too.");
+}
+
 /* A route that accepts other forwards has the right secrets. */
 static void explain_secrets(const struct refused_forwards *refused, struct buf *out)
 {
@@ -15,14 +34,13 @@ static void explain_secrets(const struct refused_forwards *refused, struct buf *
     const struct scheme_policy *endpoint = &sink->forwarded->policy;
     const bool has_own = sink->written.count > 0;
 
-    if (refused->accepts_others || (!has_own && !scheme_shares_secret(endpoint->scheme)))
+    if (refused->accepts_others)
         return;
-    buf_format(out, " Check that the route has the same secret as in [%s %s]",
-               has_own ? conf_sink_section(sink) : "endpoint",
-               has_own ? sink->name : sink->forwarded->name);
-    if (sink->once == CONF_ONCE_ON || refused->has_confirmed)
-        buf_text(out, ", and that the application's HOOKONCE_SECRET has it too");
-    buf_text(out, ".");
+    if (has_own || scheme_shares_secret(endpoint->scheme))
+        buf_format(out, " Check that the route has the same secret as in [%s %s].",
+                   has_own ? conf_sink_section(sink) : "endpoint",
+                   has_own ? sink->name : sink->forwarded->name);
+    explain_key(refused, out);
 }
 
 static void explain_signature(const struct conf_sink *sink, struct buf *out)

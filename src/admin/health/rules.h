@@ -120,6 +120,7 @@ enum status evaluate_requests(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_causes(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_queues(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_libraries(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_rotations(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_filters(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_paths(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_lapses(struct health *h, struct db *db) MUST_CHECK;

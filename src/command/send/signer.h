@@ -58,8 +58,7 @@ void signer_release(struct signer *signer);
  * is neither. */
 enum status signer_target_url(struct signer *signer, const char *given, struct buf *url) MUST_CHECK;
 
-/* Returns the secrets that sign the key for a route, as they would in a forward. With --secret
- * there is no sink, so HOOKONCE_SECRET stands for its secret. The result borrows its texts. */
+/* Returns the secrets that sign the key for a route, as key_secrets.h chooses them. */
 struct secrets signer_key_secrets(const struct signer *signer, const char *url) MUST_CHECK;
 
 /* Like scheme_sign, but writes the time in the provider's format. */

@@ -20,7 +20,8 @@ struct endpoint_options {
 struct endpoints {
     struct endpoint_options of[ENDPOINTS_MAX];
     int count;
-    const char *database; /* a connection string; NULL: the private database */
+    const char *database;          /* a connection string; NULL: the private database */
+    struct buf application_secret; /* set by endpoints_write, if one is needed */
 };
 
 /* All functions report their failures. */

@@ -11,6 +11,7 @@
 #include "conf/preset.h"
 #include "postgres/db.h"
 #include "snippet.h"
+#include <limits.h>
 #include <stdbool.h>
 #include <sys/types.h>
 
@@ -131,6 +132,24 @@ enum status setup_print_choices(const struct command *c, const struct setup *s,
 enum status setup_load_conf(const struct setup *s, struct conf **conf) MUST_CHECK;
 /* Writes the secret and the configuration. Writes no configuration that hookonce could not read. */
 enum status setup_files(const struct setup *s) MUST_CHECK;
+
+/* Writes the path of a file beside the configuration, with a suffix in place of "conf". */
+void setup_path_beside(const struct setup *s, const char *suffix, char path[CONF_PATH_MAX]);
+/* Writes the path of the endpoint's secret, which is such a file. */
+void setup_secret_path(const struct setup *s, char path[CONF_PATH_MAX]);
+/* Finds the secret's file to write, so that a symbolic link is kept. */
+enum status setup_follow_link(const char *path, char target[PATH_MAX]) MUST_CHECK;
+/* Writes the first unused path NAME.old-N.secret. */
+void setup_old_secret_path(const struct setup *s, char path[CONF_PATH_MAX]);
+/* Copies a secret's file that is about to be replaced to that path, and says so. */
+enum status setup_keep_old_secret(const struct setup *s, const char *path) MUST_CHECK;
+/* Returns the length of a text's first lines, which end in LF, CRLF or CR. */
+size_t setup_lines_length(const char *text, int lines) MUST_CHECK;
+/* Inserts a global key at the top of the configuration, below a first line that is a comment. */
+enum status setup_add_global(const struct setup *s, const char *key, const char *value) MUST_CHECK;
+
+/* Generates the key application_secret, if the input has a forward that would use it. */
+enum status setup_application_secret(const struct setup *s) MUST_CHECK;
 
 /* Adds the key drain to the configuration. */
 enum status setup_drain(const struct setup *s) MUST_CHECK;

@@ -87,7 +87,7 @@ VALUES = {"TIME": ("1h", "2h"), "N": ("1", "2"), "STATE": ("dead", "retrying")}
 READERS = """providers, config, doctor, status, causes, alerts, rejected, page, list, find, tail, export, show, preview, forward list, review,
     variants, outbox, outbox show, log, handlers, handlers test, sign, completion, help""".replace("\n   ", "").split(", ")
 # These install, run or test a site. They select no stored data, and have no subcommands whose options they could ignore.
-OTHERS = "serve", "setup", "migrate", "worker", "dispatch", "send", "trigger", "check-route", "selftest"
+OTHERS = "serve", "setup", "rotate", "migrate", "worker", "dispatch", "send", "trigger", "check-route", "selftest"
 # These need root and a host of their own, so test_daily_backup.py checks their one option.
 BACKUP = "backup", "backup enable", "backup disable", "backup run", "backup verify"
 

@@ -15,6 +15,7 @@ import foreground
 import hook
 import process_tree
 import releases
+from marking_route import key_is_signed
 from serving import PATH, STRIPE, ServeCase
 
 
@@ -63,6 +64,8 @@ class Serve(ServeCase):
         self.assertEqual(github.headers["X-Hub-Signature-256"], "sha256=" + hmac.new(generated.encode(), github.body, "sha256").hexdigest())
         signature = stripe.headers["Stripe-Signature"]
         self.assertEqual(signature, hook.sign(stripe.body, hook.SECRET, signature[2:].split(",")[0]))
+        shared = self.shown(r"^library +HOOKONCE_SECRET=(\w+)$")[1]
+        self.assertTrue(key_is_signed(github, shared) and key_is_signed(stripe, shared))
 
     def test_an_option_must_belong_to_one_provider(self):
         self.says(2, "write --forward after the --provider", "serve", "--forward", self.application.url, *STRIPE, "--provider", "github")

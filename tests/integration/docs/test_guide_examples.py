@@ -207,16 +207,14 @@ class Tasks(GuideCase):
         self.assertShown("retention", "Data retention")
         self.assertEqual(self.db.count("webhook_inbox", "payload ? 'data'"), 1)
 
-    def test_rotate_a_secret(self):
-        self.write("hookonce.billing.secret", "whsec_old")
-        self.write("hookonce.billing.new", "whsec_new")
-        both = self.example("security", "Rotate a secret", 2)
+    def test_rotate_a_secret_by_hand(self):
+        both = self.example("security", "Rotate without the command", 1).replace("NEW", "whsec_new").replace("OLD", "whsec_old")
         self.write_conf(ENDPOINT, both, database=DATABASE)
         self.assertIn("secret=1", self.cgi(hook.paid("evt_1"), "whsec_new").log)
         self.env["SERVER_SOFTWARE"] = "Apache/2.4"  # which gets no routine lines
         self.assertEqual(self.cgi(hook.paid("evt_1"), "whsec_new").log, "")
         self.assertIn("secret=2", self.cgi(hook.paid("evt_1"), "whsec_old").log)
-        self.write_conf(ENDPOINT, both.split("\n", 1)[0] + "\n", database=DATABASE)
+        self.drain_queue()
         self.assertAnswer(self.cgi(hook.paid("evt_1"), "whsec_old"), 400, "signature_mismatch")
 
     def test_custom_provider(self):

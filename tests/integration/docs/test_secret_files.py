@@ -37,7 +37,8 @@ class SecretFiles(unittest.TestCase):
 
     def restart_shop(self, secret):
         self.type('[ -z "$shop" ] || { kill $shop; wait $shop || true; }\n'
-                  "STRIPE_WEBHOOK_SECRET=%s HOOKONCE_SECRET=%s php -S 127.0.0.1:3000 shop.php >shop.log 2>&1 & shop=$!" % (secret, secret))
+                  "STRIPE_WEBHOOK_SECRET=%s HOOKONCE_SECRET=$(sudo cat /etc/hookonce.application-secret) "
+                  "php -S 127.0.0.1:3000 shop.php >shop.log 2>&1 & shop=$!" % secret)
         hook.wait_for(lambda: self.terminal.type("true 3<>/dev/tcp/127.0.0.1/3000\n")[0], 60, "the shop")
 
     def deliver(self, *active):
@@ -58,43 +59,33 @@ class SecretFiles(unittest.TestCase):
         hook.wait_for(lambda: all(state == "processed" or failures for state, failures in result()), 120, "the forward")
         self.assertEqual(result(), {("processed", 0)})
 
-    def type_each(self, commands, *active):
-        """Running services keep their configuration if the new one is unusable, so it is also checked as they would start."""
-        printed = ""
-        for command in commands.splitlines():
-            printed += self.type(command)
-            self.assertArrives(*active)
-            self.type("sudo -u hookonce hookonce config")
-            time.sleep(RELOAD_SECONDS)
-            self.assertArrives(*active)
-        return printed
-
-    def logged_secret(self):
-        """The position of the secret that has verified the last event."""
-        find = "grep -w evt_%d /var/log/lighttpd/error.log | grep -o 'secret=[0-9]'\n" % self.events
-        hook.wait_for(lambda: self.terminal.type(find)[0], 60, "the request's line")
-        return self.type(find).strip()
-
     def test_a_rotation_refuses_no_event(self):
-        save, add, shown, remove = guides.blocks("security", "Rotate a secret")
-        conf, both = self.host.path("/etc/hookonce.conf").read_text(), (self.old, self.new)
+        rotate, shown = guides.blocks("security", "Rotate a secret")
+        both = self.old, self.new
         self.restart_shop(self.old)
         self.assertArrives(self.old)
         self.assertArrives(*both)
-        self.type("CLIPBOARD=" + self.new)
-        self.assertEqual(self.type_each(save + add, *both), shown)
-        self.assertArrives(self.new)  # from here on, the old secret may expire
-        self.restart_shop(self.new)
+        self.assertEqual(self.type("echo %s | %s --secret file:-" % (self.new, rotate.strip())), shown.split("characters.\n")[1])
         self.assertArrives(*both)
-        self.assertEqual(self.logged_secret(), "secret=1")
-        self.assertArrives(self.old, "whsec_not_the_one_that_was_pasted")
-        self.assertEqual(self.logged_secret(), "secret=2")
-        self.type_each(remove, *both)
+        self.type("sudo -u hookonce hookonce config")
+        time.sleep(RELOAD_SECONDS)
+        self.assertArrives(*both)
+        self.assertArrives(self.new)
+        self.assertIn("rejects the new one", self.type("sudo hookonce worker --drain; sudo hookonce causes"))
+        self.restart_shop(self.new)
+
+        def has_expired():
+            self.assertArrives(*both)
+            return "old secret" not in self.type("sudo hookonce causes")
+        hook.wait_for(has_expired, 60, "the expiry")
+        time.sleep(RELOAD_SECONDS)
+        self.assertEqual(self.type("sqlite3 shop.sqlite 'SELECT count(*) FROM orders'"), "%d\n" % self.events)
+        self.assertEqual(self.deliver(self.old), (400, '{"error":"signature_mismatch"}\n'))
         self.type("sudo service hookonce restart")
         self.assertArrives(self.new)
-        self.assertEqual(self.type("sqlite3 shop.sqlite 'SELECT count(*) FROM orders'"), "%d\n" % self.events)
-        self.assertEqual(self.host.path("/etc/hookonce.conf").read_text(), conf)
         self.assertEqual(self.deliver(self.old), (400, '{"error":"signature_mismatch"}\n'))
+        for file in "billing.old-1.secret", "application-secret":
+            self.assertPrivate("/etc/hookonce." + file, self.host.path("/etc/hookonce." + file).read_text().strip())
 
     def test_only_the_services_can_read_the_saved_files(self):
         for guide, heading, section, value in (("missed-events", "Give hookonce an API key", "", "rk_test_1"),

@@ -85,10 +85,18 @@ class RefusedForwards(hook.Case):
     def test_a_route_with_the_library(self) -> None:
         self.assertNotIn("HOOKONCE_SECRET", self.advice_after(403))
         self.forward("once = on")
-        self.assertIn(SECRET + ", and that the application's HOOKONCE_SECRET has it too", self.advice_after())
+        self.assertIn(SECRET + ". The application's HOOKONCE_SECRET must have it too", self.advice_after())
         self.forward()
         self.db.sql("UPDATE hookonce_sinks SET confirmed = true")
         self.assertIn("HOOKONCE_SECRET", self.advice_after())
+
+    def test_an_application_with_several_providers(self) -> None:
+        other = "[endpoint code]\npath = /code\nprovider = github\nsecret = another\nforward = " + self.app.url
+        self.advice_after(403)
+        self.forward(other)
+        self.assertIn("If the route calls once(), set application_secret", self.advice_after())
+        self.write_conf("application_secret = 0123456789abcdef", hook.ENDPOINT, "forward = " + self.app.url, other)
+        self.assertIn("its HOOKONCE_SECRET must be the application_secret", self.advice_after())
 
     def test_a_provider_with_a_public_key(self) -> None:
         self.advice_after(403)

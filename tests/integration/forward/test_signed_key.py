@@ -46,6 +46,6 @@ class SignedKey(Forward):
         for command in ("trigger", "stripe", "invoice.paid"), ("send", path), ("send", "--event", "evt_1"):
             for route, secret in ("/plain", hook.SECRET), ("/own", SINK_SECRET):
                 self.assertEqual(self.trial(*command, "--url", self.app.url + route), [secret], command)
-        given = "trigger", "stripe", "invoice.paid", "--url", self.app.url, "--secret", hook.SECRET
+        given = "trigger", "stripe", "invoice.paid", "--url", self.app.url + "/own", "--secret", hook.SECRET
         self.assertEqual(self.trial(*given), [hook.SECRET])
         self.assertEqual(self.trial(*given, HOOKONCE_SECRET=" %s \n" % SINK_SECRET), [hook.SECRET, SINK_SECRET])

@@ -618,6 +618,15 @@ def sink_paused(t):
     assert_sent(t)
 
 
+@scenario
+def rotation_unfinished(t):
+    t.hookonce("rotate", "billing", "--secret", "env:NEW", NEW="whsec_mistyped")
+    t.pay()
+    t.ok("worker", "--drain")
+    yield "warning"
+    yield t.hookonce("rotate", "billing", "--revoke", "--secret", "env:OLD", OLD=hook.SECRET)
+
+
 def confirm(t, library):
     t.configure("forward = crm\n" + t.sink)
     t.library = library

@@ -1,0 +1,301 @@
+/* hookonce rotate: gives an endpoint a new secret, and keeps the previous one as old_secret
+ * (conf/rotation.h). It only writes files, so it also works while the database is down. Each step
+ * leaves the previous secret valid, and the command can be repeated after a kill. */
+#include "setup.h"
+
+#include "cli/as_user.h"
+#include "cli/cmd.h"
+#include "cli/names.h"
+#include "cli/prompt.h"
+#include "conf/paste_error.h"
+#include "conf/placeholder.h"
+#include "provider/credential.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { SECRET, REVOKE };
+static const struct cmd_option options[] = {
+    [SECRET] = {"secret", "SECRET", "the new secret: file:PATH or env:NAME (default: prompt)"},
+    [REVOKE] = {"revoke", NULL, "end the old secret at once"},
+    {0},
+};
+
+enum { TEXT_MAX = 1 << 20 };
+
+struct rotate {
+    struct setup setup; /* has the new secret, if there is one */
+    const struct conf_endpoint *endpoint;
+    bool revokes;
+    char path[CONF_PATH_MAX]; /* setup's file for the endpoint's secret */
+    char copy[CONF_PATH_MAX]; /* has the secret that is replaced */
+};
+
+static enum status check_arguments(struct command *c)
+{
+    const char *secret = c->value[SECRET];
+
+    if (c->count != 1)
+        return cmd_fail(ST_USAGE, "rotate needs one endpoint name");
+    if (secret != NULL && !conf_is_reference(secret))
+        return cmd_fail(ST_USAGE, "--secret takes file:PATH or env:NAME, because other users can "
+                                  "read command lines; omit it to be prompted");
+    return ST_OK;
+}
+
+static bool only_revokes(const struct command *c)
+{
+    return c->value[REVOKE] != NULL && c->value[SECRET] == NULL;
+}
+
+/* Another endpoint that reads the same file would lose its secret without a transition. */
+static enum status check_endpoint(const struct rotate *r, const struct conf *conf)
+{
+    const struct conf_endpoint *e = r->endpoint;
+
+    if (e->has_tenants)
+        return cmd_fail(ST_USAGE,
+                        "endpoint %s has a secret for each tenant: put the new and the old one "
+                        "into the tenant's file, one on each line",
+                        e->name);
+    if (e->written.count != 1)
+        return cmd_fail(ST_USAGE, "endpoint %s has no single secret to replace: edit %s", e->name,
+                        conf->source);
+    for (const struct conf_endpoint *o = conf->endpoints; o < conf->endpoints + conf->count; o++) {
+        if (o != e && conf_reads_secret(o, r->path))
+            return cmd_fail(ST_USAGE,
+                            "%s is also the secret of endpoint %s: give that one a copy first",
+                            r->path, o->name);
+    }
+    return ST_OK;
+}
+
+static enum status read_secret(const char *from, const struct conf_endpoint *e, struct buf *secret)
+{
+    const char *file = conf_file_of(from), *variable = conf_env_of(from);
+    char prompt[PROMPT_MAX];
+
+    if (file != NULL)
+        return cmd_read_secret(file, secret);
+    if (variable != NULL && getenv(variable) == NULL)
+        return cmd_fail(ST_USAGE, "environment variable %s is not set", variable);
+    if (variable != NULL) {
+        buf_text(secret, getenv(variable));
+        return buf_status(secret, ST_NOMEM);
+    }
+    snprintf(prompt, sizeof(prompt), "New %s for %s", credential_name(e->policy.scheme), e->name);
+    if (!prompt_possible() || !prompt_secret(prompt, secret))
+        return cmd_fail(ST_USAGE, "rotate needs the new secret: --secret file:PATH or env:NAME");
+    printf("Read a secret of %zu characters.\n", secret->len);
+    return ST_OK;
+}
+
+/* *is_current: the endpoint has this secret already. */
+static enum status check_secret(const struct rotate *r, bool *is_current)
+{
+    const struct buf *secret = &r->setup.secret;
+    struct scheme_policy trial = r->endpoint->policy;
+    const char *wrong = secret->len > 0 ? paste_error_in_value(secret->data) : "is empty";
+
+    trial.secrets = (struct secrets){0};
+    if (wrong == NULL && placeholder_in_secret(secret->data) != NULL)
+        wrong = "is a placeholder, a comment or a path: give the value itself";
+    if (wrong == NULL)
+        wrong = scheme_secret(&trial, secret->data);
+    *is_current = wrong == NULL && trial.secrets.count > 0 &&
+                  strcmp(trial.secrets.of[0].text, r->endpoint->policy.secrets.of[0].text) == 0;
+    if (wrong != NULL)
+        (void)cmd_fail(ST_CONF, "nothing was changed: the new secret %s", wrong);
+    secrets_release(&trial.secrets);
+    return wrong == NULL ? ST_OK : ST_CONF;
+}
+
+/* The secrets of an unfinished rotation all stay valid, because the provider may use any of them.
+ */
+static bool keeps_old_secret(const struct rotate *r, int n)
+{
+    return !r->revokes && r->endpoint->rotation.marks[n] != NULL;
+}
+
+static bool removes_line(const struct rotate *r, int line)
+{
+    const struct conf_secrets *old = &r->endpoint->rotation.written;
+
+    for (int n = 0; n < old->count; n++) {
+        if (old->of[n].line == line)
+            return !keeps_old_secret(r, n);
+    }
+    return false;
+}
+
+static void add_secret_lines(const struct rotate *r, struct buf *out)
+{
+    buf_format(out, "secret = file:%s\n", r->path);
+    if (!r->revokes)
+        buf_format(out, "old_secret = file:%s\n", r->copy);
+}
+
+/* replaces: the endpoint gets a new secret. Otherwise only old ones are removed. */
+static enum status write_conf(const struct rotate *r, bool replaces)
+{
+    SCOPED(buf) old = SECRET_BUF(TEXT_MAX), text = SECRET_BUF(TEXT_MAX);
+    const char *at, *end;
+    int line = 1;
+
+    TRY(cmd_read_text(r->setup.conf, &old));
+    for (at = old.data; *at != '\0'; at = end, line++) {
+        end = at + setup_lines_length(at, 1);
+        if (replaces && line == r->endpoint->written.of[0].line)
+            add_secret_lines(r, &text);
+        else if (!removes_line(r, line))
+            buf_add(&text, at, (size_t)(end - at));
+    }
+    return setup_write_conf(&r->setup, &text);
+}
+
+/* The old secret gets a file of its own, because an application may share and change the present
+ * one. A file of public keys may have several. */
+static enum status save_current_secret(struct rotate *r, const char *model)
+{
+    const struct conf_endpoint *e = r->endpoint;
+    const int count =
+        e->rotation.written.count > 0 ? e->rotation.first_old : e->policy.secrets.count;
+    SCOPED(buf) text = SECRET_BUF(TEXT_MAX);
+
+    for (int i = 0; i < count; i++)
+        buf_format(&text, "%s\n", e->policy.secrets.of[i].text);
+    setup_old_secret_path(&r->setup, r->copy);
+    return setup_write_secret(&r->setup, r->copy, model, &text);
+}
+
+/* The endpoint never has the new secret without the old one. So if it reads setup's file, the
+ * configuration changes first, and otherwise the file. */
+static enum status replace_secret(struct rotate *r)
+{
+    const struct setup *s = &r->setup;
+    const bool reads_file = conf_reads_secret(r->endpoint, r->path);
+    const char *variable = conf_env_of(r->endpoint->written.of[0].text);
+    char target[PATH_MAX];
+
+    if (variable != NULL)
+        return cmd_fail(
+            ST_REFUSED,
+            "endpoint %s reads its secret from the variable %s: put the new secret "
+            "there, and give the old one as old_secret, or in a container as HOOKONCE_OLD_SECRET",
+            s->name, variable);
+    if (!r->revokes && r->endpoint->policy.secrets.count == SECRETS_MAX)
+        return cmd_fail(ST_REFUSED, "endpoint %s has too many old secrets: add --revoke", s->name);
+    TRY(setup_follow_link(r->path, target));
+    if (!reads_file && access(target, F_OK) == 0)
+        TRY(setup_keep_old_secret(s, target));
+    TRY(save_current_secret(r, target));
+    if (reads_file)
+        TRY(write_conf(r, true));
+    TRY(setup_write_secret(s, target, target, &s->secret));
+    return reads_file ? ST_OK : write_conf(r, true);
+}
+
+static void print_next_steps(const struct rotate *r)
+{
+    const struct conf_endpoint *e = r->endpoint;
+
+    printf("endpoint %s has the new secret, and still accepts the old one\n", e->name);
+    if (e->forwards.count > 0)
+        puts("Now give the new secret to your application, and to the provider if it lacks it.\n"
+             "The old one expires once the new one has verified a delivery, and each route has\n"
+             "accepted it.");
+    else
+        puts("Now give the new secret to the provider, if it lacks it. The old one expires once\n"
+             "the new one has verified a delivery.");
+    printf("Until then, %s causes says what is missing.\n", cmd_program());
+}
+
+static enum status revoke_old_secrets(const struct rotate *r)
+{
+    const char *name = r->endpoint->name;
+
+    if (r->endpoint->rotation.written.count == 0) {
+        printf("endpoint %s has no old secret\n", name);
+        cmd_warn("its current secret stays valid: to replace that one, run %s rotate %s",
+                 cmd_program(), name);
+        return ST_OK;
+    }
+    TRY(write_conf(r, false));
+    printf("endpoint %s no longer accepts its old secret\n", name);
+    return ST_OK;
+}
+
+static enum status rotate_endpoint(const struct command *c, struct rotate *r)
+{
+    bool is_current = false;
+
+    if (only_revokes(c))
+        return revoke_old_secrets(r);
+    TRY(read_secret(c->value[SECRET], r->endpoint, &r->setup.secret));
+    TRY(check_secret(r, &is_current));
+    if (is_current && r->revokes && r->endpoint->rotation.written.count > 0)
+        return revoke_old_secrets(r);
+    if (is_current) {
+        printf("endpoint %s already has this secret\n", r->endpoint->name);
+        return ST_OK;
+    }
+    TRY(replace_secret(r));
+    if (r->revokes)
+        printf("endpoint %s has the new secret, and no longer accepts the old one\n",
+               r->endpoint->name);
+    else
+        print_next_steps(r);
+    return ST_OK;
+}
+
+/* real: the configuration's path without links, so that a link is not replaced. */
+static enum status choose_endpoint(struct command *c, char real[PATH_MAX], struct rotate *r)
+{
+    static char user[USER_NAME_MAX];
+
+    /* An old secret can be revoked even if its file is gone. */
+    TRY(cmd_conf_quietly(c->config, only_revokes(c) ? CONF_NO_SECRETS : CONF_ALL_SECRETS,
+                         &c->conf));
+    if (realpath(c->conf->source, real) == NULL)
+        return cmd_fail(ST_USAGE, "rotate needs a configuration file");
+    r->endpoint = conf_endpoint(c->conf, c->args[0]);
+    if (r->endpoint == NULL)
+        return names_fail(ST_USAGE, NAMES_ENDPOINT, c->conf, c->args[0]);
+    if (r->endpoint->wrong != NULL)
+        return cmd_fail(ST_CONF, "%s", r->endpoint->wrong);
+    r->setup.conf = real;
+    r->setup.name = r->endpoint->name;
+    r->setup.root = geteuid() == 0;
+    r->setup.user = r->setup.root && user_of_file(real, user) ? user : user_name(user);
+    setup_secret_path(&r->setup, r->path);
+    return check_endpoint(r, c->conf);
+}
+
+static enum status rotate_run(struct command *c)
+{
+    static char real[PATH_MAX];
+    struct rotate r = {.revokes = c->value[REVOKE] != NULL};
+    enum status status;
+
+    as_user_init(NULL); /* only root may write the files: never restart as another user */
+    TRY(choose_endpoint(c, real, &r));
+    buf_init_secret(&r.setup.secret, INT32_MAX);
+    status = rotate_endpoint(c, &r);
+    buf_wipe(&r.setup.secret);
+    return status;
+}
+
+const struct cmd cmd_rotate = {
+    .name = "rotate",
+    .args = "ENDPOINT",
+    .summary = "replace an endpoint's secret without rejecting an event",
+    .text = "The old secret stays valid until the new one has verified a delivery, and each\n"
+            "route has accepted a forward that is signed with the new one alone. --revoke\n"
+            "alone ends a rotation; with --secret, it replaces a secret that has leaked.",
+    .options = options,
+    .needs = CMD_CONFIG | CMD_ACTION,
+    .check = check_arguments,
+    .run = rotate_run,
+};
