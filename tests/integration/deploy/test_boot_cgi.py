@@ -48,7 +48,7 @@ class Cgi(cgi_site.Checks):
 
     def check_site(self):
         """Returns the statuses of the deliveries that were refused during the changes."""
-        self.set_up()
+        self.assertRegex(self.set_up(), "ok +route")
         self.create_handler()
         self.host.run("sudo hookonce backup enable; sudo hookonce setup --yes --start")
         self.check_cron_replays_the_spool()
