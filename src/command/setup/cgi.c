@@ -29,9 +29,9 @@ enum status setup_choose_interface(struct setup *s, bool cgi, bool fastcgi)
         return cmd_fail(ST_USAGE, "give either --cgi or --fastcgi");
     if (cgi && setup_start_obstacle(s) != NULL)
         return cmd_fail(ST_USAGE, "--cgi needs %s", setup_start_obstacle(s));
-    if (!exists || s->switches)
+    if (s->switches || (!exists && !s->named))
         return ST_OK;
-    s->chooses = false;
+    s->chooses = false; /* the snippets stay as they are */
     if (s->cgi != has_cgi)
         return cmd_fail(ST_USAGE, "%s changes how hookonce runs, so it needs --start",
                         option_of(s));
@@ -83,7 +83,7 @@ enum status setup_fit_interface(struct setup *s)
 
     if (sets_cgi_up || (s->cgi && s->server != NULL))
         TRY(check_server(s));
-    if (s->cgi && s->switches)
+    if (s->cgi && s->chooses)
         TRY(check_services_unused(s));
     if (s->switches && s->server == NULL)
         return cmd_fail(ST_USAGE, "%s needs the web server: omit --server none", option_of(s));

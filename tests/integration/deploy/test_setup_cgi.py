@@ -150,6 +150,7 @@ class Lighttpd(Server, cgi_site.Checks):
         self.assertEqual(self.host.run(FILES), before)
         self.host.run("sed -i 's/url.access-deny/#&/' " + self.snippet)
         self.change_to("--cgi")
+        self.host.run("hookonce setup --yes --fastcgi --config /etc/shop.conf --database shop --path /hookonce/shop --secret file:secret")
         self.check_is_cgi()
 
     def test_a_site_that_was_made_by_hand(self):
