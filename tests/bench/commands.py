@@ -46,6 +46,8 @@ INSERT INTO outbox OVERRIDING SYSTEM VALUE TABLE saved.messages"""
 INBOX_SCAN = "SELECT count(*) FROM webhook_inbox WHERE outcome = 'none'"
 RECEIPT = "received_at, provider, endpoint, event_id, event_type, outcome, deliveries, attempts, processed_at, last_error"
 COPY_RECEIPTS = "COPY webhook_inbox (%s) TO STDOUT" % RECEIPT
+# The CSV has the customer and the amount, which are in the payload.
+COPY_AMOUNTS = "COPY (SELECT %s, payload #>> '{data,object,amount}' FROM webhook_inbox) TO STDOUT" % RECEIPT
 # An event's state, attempts and time of processing depend on its forwards, so this is the least that a correct export reads.
 COPY_JOINED = """COPY (SELECT received_at, provider, endpoint, event_id, i.event_type, outcome, deliveries, o.attempts, published_at, o.last_error
                          FROM webhook_inbox AS i LEFT JOIN outbox AS o ON source_event_id = event_id) TO STDOUT"""
@@ -65,8 +67,8 @@ ROWS = [
 
     Row("export", COPY_RECEIPTS),
     Row("export --format jsonl", COPY_JOINED),
-    Row("export --format csv", COPY_RECEIPTS),
-    Row("/export?format=csv", COPY_RECEIPTS),
+    Row("export --format csv", COPY_AMOUNTS),
+    Row("/export?format=csv", COPY_AMOUNTS),
     Row("export --payloads", COPY_PAYLOADS),
     Row("export --payloads --follow --since 1000d --until 1s", COPY_PAYLOADS),  # all stored events, after a pause of 0.5 s
     Row("export --state dead-lettered"),

@@ -148,7 +148,7 @@ class Typed(HandsCase):
         self.db.sql("UPDATE outbox SET last_error = 'x', attempts = 1, available_at = now() + '1 h'")
         before = self.db.sql("SELECT * FROM webhook_inbox ORDER BY event_id"), self.db.sql("SELECT * FROM outbox")
         for args, said in ((("retry",), "3 receipts would be requeued"), (("skip", "--state", "resting", "--note", "x"), "3 receipts would be skipped"),
-                           (("outbox", "retry"), "1 message would be sent"), (("outbox", "skip"), "1 message would never"), (("erase", "cus_1"), "1 record would be erased")):
+                           (("outbox", "retry"), "1 message would be sent"), (("outbox", "skip"), "1 message would never"), (("erase", "cus_1"), "2 records would be erased")):
             for more in ((), ("--yes",)):
                 self.assertIn(said, self.ok(*args, "--dry-run", *more))
         self.assertEqual((self.db.sql("SELECT * FROM webhook_inbox ORDER BY event_id"), self.db.sql("SELECT * FROM outbox")), before)

@@ -4,6 +4,7 @@ import csv
 import io
 import json
 import pathlib
+import re
 import subprocess
 
 import hook
@@ -24,6 +25,10 @@ LINKS = {
     "payjp": ("customer.created", "data.email", "data.id", "charge.succeeded", "data.customer"),
     "workos": ("user.created", "data.email", "data.id", "session.created", "data.user_id"),
 }
+
+
+def presets_with(key):
+    return {file.stem for file in pathlib.Path(hook.ROOT, "src/conf/presets").iterdir() if "\n%s = " % key in file.read_text()}
 
 
 def nested(members):
@@ -138,8 +143,7 @@ class Following(Customers):
 
     @hook.slow
     def test_every_preset_with_an_address(self):
-        declared = {file.stem for file in pathlib.Path(hook.ROOT, "src/conf/presets").iterdir() if "\ncustomer_email = " in file.read_text()}
-        self.assertEqual(declared, set(LINKS))
+        self.assertEqual(presets_with("customer_email"), set(LINKS))
         for provider, (link_type, address, link_id, other_type, other_id) in LINKS.items():
             self.event(provider, provider + "_link", link_type, nested({address: provider + "@example.com", link_id: "same"}))
             self.event(provider, provider + "_own", other_type, nested({other_id: "same"}))
@@ -222,6 +226,15 @@ class Csv(Customers):
             "customer": ("cus_1", "cus_1", "", ""), "invoice": ("cus_1", "in_1", "8.00", "EUR"), "formula": ("", "'=1", "", ""),
             "paddle": ("ctm_1", "txn_1", "500", "ISK"), "guest": ("", "'820982911946154508", "19.90", "GBP"), "yen": ("", "1", "", "JPY"),
             "redacted": ("", "", "", ""), "unknown": ("", "", "", "")})
+
+    def test_each_preset_finds_the_amount_of_its_sample(self):
+        declared = presets_with("amount")
+        for provider in declared:
+            sample = pathlib.Path(hook.ROOT, "src/command/send/samples", provider + ".txt").read_text().replace("{time}", "1")
+            for n, found in enumerate(re.finditer(r"(?m)^types = ([^|\n]+).*\n(?=\{)", sample)):
+                payload, _ = json.JSONDecoder().raw_decode(sample[found.end():])
+                self.event(provider, str(n), found[1], payload)
+        self.assertEqual({row["provider"] for row in self.rows() if row["amount"]}, declared)
 
     def test_the_other_columns_keep_their_positions(self):
         self.kim()

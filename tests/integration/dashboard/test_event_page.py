@@ -1,6 +1,7 @@
 """An event's page and the lists offer the actions that can work in each state. An action returns to the event."""
 import json
 import pathlib
+import re
 import tempfile
 import urllib.parse
 
@@ -195,6 +196,13 @@ class Words(Case):
         texts = self.page("outbox").texts
         self.assertIn("cus_1", texts)
         self.assertNotRegex(" ".join(texts), "(?i)event:|delivered to")
+
+    def test_an_address_finds_the_customer_s_other_events(self):
+        for event_id, kind, about in (("evt_1", "customer.created", {"id": "cus_1", "email": "kim@example.com"}),
+                                      ("evt_2", "charge.failed", {"customer": "cus_1"}), ("evt_3", "charge.failed", {"customer": "cus_2"})):
+            self.assertAnswer(self.cgi(hook.event(event_id, kind, about)), 200, "accepted")
+        for page in "about?id=kim%40example.com", "events?search=kim%40example.com":
+            self.assertEqual(set(re.findall(r"evt_\d", " ".join(self.page(page).texts))), {"evt_1", "evt_2"}, page)
 
     def test_only_people_get_the_bare_number_and_only_if_nothing_else_matches(self):
         self.assertAnswer(self.cgi(hook.event("evt_1", "order.paid", {"order": 10088})), 200, "accepted")
