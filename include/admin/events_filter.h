@@ -51,8 +51,9 @@ bool events_filter_reads_payloads(const struct events_filter *filter) MUST_CHECK
 enum status events_search(struct db *db, struct events_filter *filter,
                           struct db_rows **keys) MUST_CHECK;
 
-/* Returns the values of the set "filters" of sql_parts.sql, which point into filter and period.
- * period has EVENTS_PERIOD_MAX bytes; gcc 11 warns wrongly if the declaration says so. */
+/* Returns the values of the set "filters" of sql_parts.sql, which point into filter and period,
+ * so neither may be a copy that ends before them. period has EVENTS_PERIOD_MAX bytes; gcc 11 warns
+ * wrongly if the declaration says so. */
 enum { EVENTS_PERIOD_MAX = 2 * EVENTS_TIME_MAX + 4 };
 struct filters_values events_bind(const struct events_filter *filter, char *period);
 /* The same with a period that lives until the end of the enclosing block. */

@@ -27,7 +27,10 @@
 --   'held'      receipts that a pause holds
 (:action_scope AND $forward IS NULL
  AND ($states::text IS NULL OR :receipt_state = ANY (string_to_array($states, ' '))
-      OR $extra_kind = 'finished' AND $ids IS NOT NULL AND processed_at IS NOT NULL AND :receipt_skipped)
+      OR $extra_kind = 'finished' AND $ids IS NOT NULL AND processed_at IS NOT NULL AND :receipt_skipped
+      -- As in a list, the receipt may have the cause while a forward gives the event its state.
+      OR $cause::text IS NOT NULL AND :receipt_failed
+         AND (SELECT e.state FROM (SELECT :receipt_columns) AS w, LATERAL :event_of_receipt AS e) = ANY (string_to_array($states, ' ')))
  AND :finished_filter
  AND ($cause::text IS NULL OR (processed_at IS NULL OR $states = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
  AND CASE WHEN $extra_kind = 'finished' AND processed_at IS NOT NULL
@@ -118,7 +121,9 @@ WITH matching AS NOT MATERIALIZED (
               WHEN state = 'ignored' THEN $takes_skipped
               WHEN $is_skip AND receipt_state = 'paused' AND qualifies THEN true
               WHEN state IN (STATE_RETRYING, STATE_DEAD)
-              THEN $takes_failed AND has_cause AND ($states IS NULL OR state = ANY (string_to_array($states, ' ')))
+              THEN $takes_failed AND has_cause
+                   AND ($states IS NULL OR state = ANY (string_to_array($states, ' '))
+                        OR $cause IS NOT NULL AND event_state = ANY (string_to_array($states, ' ')))
               ELSE $is_skip AND (failed OR qualifies OR $ids IS NOT NULL AND :forward_delayed)
                    AND $states IS NULL AND $cause IS NULL END
 ), chosen AS (

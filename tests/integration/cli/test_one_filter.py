@@ -137,6 +137,8 @@ class Property(Case):
             self.assertEqual((preview, sorted({event for event, _ in changed})), (len(expected), expected), (action, args))
             if "forward" in given:
                 self.assertLessEqual({name for _, name in changed}, {given["forward"]}, (action, args))
+            errors = [e.parts[name][1] for e in events for name in e.parts if (e.id, name) in changed]
+            self.assertEqual([error for error in errors if given.get("cause", "") not in error], [], (action, args))
         return len(expected)
 
     def test_the_same_filters_select_the_same_events(self):
@@ -148,6 +150,7 @@ class Property(Case):
             selected = 0
             for states in [*FAILED, ",".join(FAILED)] * 4:
                 selected += self.check(events, [("state", states), *random_filter(rng)], [["retry"], ["skip", "--note", "x"]])
+            selected += self.check(events, [("state", "dead-lettered"), ("cause", "refused")], [["retry"], ["skip", "--note", "x"]])
             for states in ["processed"] * 4 + ["pending", "pending,processed"]:
                 selected += self.check(events, [("state", states), *random_filter(rng)], [["retry", "--processed"]] if states == "processed" else [])
             self.assertGreater(selected, 18)
@@ -171,6 +174,11 @@ class Examples(Case):
             if not pattern.startswith("'"):
                 self.assertEqual(self.listed("list", "--when", place + " " + pattern), forwarded, (place, pattern))
         self.assertEqual(self.listed("list", "--when", "header:X_Shop \t eu "), ["evt_1"])
+
+    def test_a_condition_limits_an_action_on_handlers(self):
+        self.store([Event("evt_%d" % n, "books", "a.b", 1, {"n": n}, {None: ("dead-lettered", "broken")}) for n in (3, 4)])
+        for action in ["retry"], ["skip", "--note", "x"]:
+            self.assertRegex(self.hookonce(*action, "--when", "body:n 3", "--dry-run").stdout, "^1 ")
 
     def test_an_invalid_filter_changes_nothing(self):
         before = self.parts()
