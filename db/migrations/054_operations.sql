@@ -78,4 +78,6 @@ BEGIN
     END LOOP;
 END $$;
 
+ALTER TABLE hookonce_sinks ADD IF NOT EXISTS paused_by_restore boolean NOT NULL DEFAULT false;
+
 INSERT INTO hookonce_versions (version, name) VALUES (54, 'operations');

@@ -15,6 +15,7 @@
 #define BACKUP_CRON_FILE "/etc/cron.d/hookonce-backup"
 #define BACKUP_TIMER     "hookonce-backup.timer"
 #define BACKUP_GUIDE     "operate/backup.md"
+#define RESTORE_GUIDE    "operate/restore.md"
 #define BACKUP_ERROR_MAX 512
 
 /* Times are in seconds since 1970. */

@@ -28,8 +28,10 @@ extern const struct privilege privileges[];
 /* Appends the GRANT statements for a set of roles. grantee: a quoted name. */
 void privileges_write(unsigned roles, const char *grantee, struct buf *sql);
 
-/* Grants the privileges of a set of roles. The session must be the table owner's. */
-enum status privileges_grant(struct db *db, unsigned roles, const char *name) MUST_CHECK;
+/* Grants the services' role its privileges, and sets *is_first if it had none. A role that has been
+ * given some of the sets gets no other: the administrator may have separated the roles. Granting
+ * its own again restores what a dropped object has lost. The session must be the table owner's. */
+enum status privileges_renew(struct db *db, const char *name, bool *is_first) MUST_CHECK;
 
 /* Columns of privileges_missing. */
 enum { MISSING_PRIVILEGES /* separated by commas */, MISSING_ROLE };

@@ -15,6 +15,15 @@ enum status sinks_pause(struct db *db, const char *name, struct actor *actor,
 enum status sinks_resume(struct db *db, const char *name, struct actor *actor,
                          int64_t *changed) MUST_CHECK;
 
+/* After a restore: pauses the sinks of restore_sinks, and all that the database knows. names may be
+ * NULL. *changed counts those that were not paused. */
+enum status sinks_pause_restored(struct db *db, const char *names, struct actor *actor,
+                                 int64_t *changed) MUST_CHECK;
+/* Ends only those pauses. Lists every sink that was paused. The caller frees the rows. */
+enum { RESTORED_SINK, RESTORED_IS_RESUMED };
+enum status sinks_resume_restored(struct db *db, struct actor *actor,
+                                  struct db_rows **rows) MUST_CHECK;
+
 /* The state of the outbox for one sink. */
 struct sink_backlog {
     const char *name;

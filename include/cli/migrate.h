@@ -13,6 +13,8 @@ struct migrate_options {
     bool recreate;          /* create lost tables empty, even if other tables have data */
     enum restore_kind copy; /* what the operator says about the database's origin */
     const char *endpoints;  /* from restore_endpoints; NULL: the configuration is unknown */
+    bool pauses;            /* pause every forward and sink of that copy */
+    const char *sinks;      /* from restore_sinks; may be NULL */
 };
 
 /* Repairs the schema, applies the missing migrations, and prints what it did. Reports failures. cmd

@@ -13,6 +13,7 @@
     "continue at higher values"
 
 #define RESTORE_ENDPOINTS_MAX (CONF_ENDPOINTS_MAX * 2 * (CONF_NAME_MAX + 1) + 1)
+#define RESTORE_SINKS_MAX     (CONF_SINKS_MAX * (CONF_NAME_MAX + 1) + 1)
 
 /* What is known about a copy of a database. */
 enum restore_kind {
@@ -28,6 +29,8 @@ struct restore_result {
 
 /* Lists the configured endpoints for the next two functions; conf may be NULL. Returns list. */
 const char *restore_endpoints(const struct conf *conf, char list[RESTORE_ENDPOINTS_MAX]);
+/* Likewise lists the forwards and sinks, one on each line. */
+const char *restore_sinks(const struct conf *conf, char list[RESTORE_SINKS_MAX]);
 
 /* Advances both sequences. For a backup, it also gives a review for the missing period to each
  * endpoint that is listed or has a receipt. */

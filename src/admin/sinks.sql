@@ -30,3 +30,28 @@ SELECT name, library
                            WHERE id > (SELECT max(id) - 1000 FROM outbox) AND sink = name AND state = 'processed'
                            ORDER BY id DESC LIMIT 20) AS latest) IS NOT FALSE END
  ORDER BY name
+
+-- name: sinks_pause_restored
+-- Pauses the sinks that are active, and counts them. $sinks has the configured ones, one on each line. Another
+-- configuration, such as a dispatcher's, may have further sinks, which only the tables know.
+WITH paused AS (
+  INSERT INTO hookonce_sinks AS s (name, paused_at, pause_note, paused_by_restore)
+  SELECT name, now(), 'by a restore; hookonce backup resume ends all its pauses', true
+    FROM (SELECT unnest(string_to_array($sinks, E'\n'))
+           UNION SELECT split_part(k.name, '/', 1) FROM hookonce_sinks AS k
+           UNION SELECT q.sink FROM hookonce_queue AS q) AS sinks (name)
+   WHERE name <> ''
+      ON CONFLICT (name) DO UPDATE SET paused_at = now(), pause_note = excluded.pause_note, paused_by_restore = true
+   WHERE s.paused_at IS NULL
+  RETURNING 1
+)
+SELECT count(*) FROM paused
+
+-- name: sinks_resume_restored
+-- Ends those pauses. Lists the sinks that were paused, and whether each is resumed.
+WITH resumed AS (
+  UPDATE hookonce_sinks AS s SET paused_at = NULL, pause_note = NULL, resume_note = NULL, paused_by_restore = false
+   WHERE s.paused_at IS NOT NULL AND s.paused_by_restore
+  RETURNING s.name
+)
+SELECT s.name, s.name IN (TABLE resumed) FROM hookonce_sinks AS s WHERE s.paused_at IS NOT NULL ORDER BY s.name

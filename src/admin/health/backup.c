@@ -32,7 +32,7 @@ static void mark_as_loss(struct finding *f, int64_t lost_at)
     f->since = lost_at;
     f->remedy = REMEDY_DOCTOR; /* enabling the backup again would only repeat the error */
     f->advice = ADVICE(
-        "restore the database's lost events, or accept their loss, as the guide " BACKUP_GUIDE
+        "restore the lost events with sudo hookonce backup restore, or accept their loss as the guide " BACKUP_GUIDE
         " describes",
         "have the server's administrator restore the database's lost events, or accept their loss");
 }

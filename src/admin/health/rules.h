@@ -16,8 +16,7 @@
 #define RESTORE_OR(start, terminal, browser)                                                       \
     ADVICE(start RESTORE_IN_TERMINAL terminal, start RESTORE_IN_BROWSER browser)
 #define RESTORE_IN_TERMINAL                                                                        \
-    "the inbox had events, restore it: hookonce backup shows the time of the last dump, and "      \
-    "where to find the guide " BACKUP_GUIDE ". Otherwise "
+    "the inbox had events, restore it with sudo hookonce backup restore. Otherwise "
 #define RESTORE_IN_BROWSER "the inbox had events, have it restored from a backup. Otherwise "
 
 /* Runs a query, which may refer to the parts of admin/sql.h. Findings point into its rows, so h

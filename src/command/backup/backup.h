@@ -6,6 +6,7 @@
 #define HOOKONCE_BACKUP_H
 
 #include "admin/backup_state.h"
+#include "common/buf.h"
 #include "common/status.h"
 #include "common/user.h"
 
@@ -36,10 +37,21 @@ const char *backup_error(void);
  * request to stop (stop.h), or when the command has run for too long. */
 enum status step_run(const struct backup_step *step, enum status (*work)(void *arg),
                      void *arg) MUST_CHECK;
+/* Like step_run, and appends the step's standard output to a buffer, which then has a text. */
+enum status step_capture(struct backup_step step, enum status (*work)(void *arg), void *arg,
+                         struct buf *output) MUST_CHECK;
+/* Prints such a text, which may come from a dump, without its control characters. */
+void step_print(const char *text);
 /* For work: replaces the environment, so that a scheduled run and a manual one are alike. */
 bool step_reset_environment(void) MUST_CHECK;
 /* For work: becomes a function of programs.sh. Returns only after a failure. */
 enum status step_exec(const char *function, const char *first, const char *second) MUST_CHECK;
+
+struct step_call {
+    const char *function, *first, *second;
+};
+/* Work that does both for a struct step_call. */
+enum status step_exec_call(void *call) MUST_CHECK;
 
 /* database.c */
 
@@ -58,6 +70,11 @@ enum status dumps_add(int64_t began, char database[BACKUP_NAME_MAX]) MUST_CHECK;
 enum status dumps_confirm(int64_t began, int64_t *lost_at) MUST_CHECK;
 /* Tests the latest dump with scratch_verify. */
 enum status dumps_verify(void) MUST_CHECK;
+/* Opens the dump that is given by its name or path, or with NULL the latest one, and writes its
+ * name. The caller closes *file. */
+enum status dumps_open(const char *given, char name[BACKUP_NAME_MAX], int *file) MUST_CHECK;
+/* Reports a problem with such a dump, lists the others, and returns the status. */
+enum status dumps_suggest(enum status status, const char *problem);
 
 /* scratch.c */
 
@@ -76,6 +93,13 @@ enum status history_begin(const struct backup_step *step, int dump) MUST_CHECK;
  * first noticed, or 0. A damaged previous dump is no failure, but clears *is_readable. */
 enum status history_check(const struct backup_step *step, int previous, int64_t *lost_at,
                           bool *is_readable) MUST_CHECK;
+
+/* restore.c: the commands backup restore and backup compare. The caller holds the lock. */
+
+struct command;
+enum { RESTORE_AGAIN }; /* the option's place */
+enum status restore_run(struct command *c) MUST_CHECK;
+enum status restore_compare(struct command *c) MUST_CHECK;
 
 /* schedule.c: under systemd, or else cron. Both may be repeated. */
 

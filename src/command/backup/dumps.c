@@ -3,6 +3,7 @@
 #include "backup.h"
 
 #include "cli/cmd.h"
+#include "cli/installed.h"
 #include "common/clock.h"
 #include "common/fd.h"
 #include "common/trusted_path.h"
@@ -108,14 +109,23 @@ static int open_dump(const char *name)
     return -1;
 }
 
-/* A copy from another machine may have turned the link into a file. */
-static int open_latest(void)
+/* A copy from another machine may have turned the link into a file. Returns name. */
+static const char *name_latest(char name[BACKUP_NAME_MAX])
 {
     struct dirent link = {0};
+    const bool is_link =
+        readlink(BACKUP_LATEST, link.d_name, sizeof(link.d_name) - 1) > 0 && is_confirmed(&link);
 
-    if (readlink(BACKUP_LATEST, link.d_name, sizeof(link.d_name) - 1) > 0 && is_confirmed(&link))
-        return open_dump(link.d_name);
-    return open_dump(BACKUP_LATEST);
+    snprintf(name, BACKUP_NAME_MAX, "%.*s", BACKUP_NAME_MAX - 1,
+             is_link ? link.d_name : BACKUP_LATEST);
+    return name;
+}
+
+static int open_latest(void)
+{
+    char name[BACKUP_NAME_MAX];
+
+    return open_dump(name_latest(name));
 }
 
 /* Compares the new dump with the latest one, or if that is missing or damaged, with the newest
@@ -266,4 +276,59 @@ enum status dumps_verify(void)
     if (file < 0)
         return fail_with_errno(BACKUP_DUMPS "/" BACKUP_LATEST);
     return scratch_verify(file);
+}
+
+enum status dumps_suggest(enum status status, const char *problem)
+{
+    char guide[CONF_PATH_MAX];
+    struct dirent **dumps = NULL;
+    const int count = scandir(".", &dumps, is_dump, alphasort);
+
+    if (count > 0)
+        (void)backup_fail(status, "%s. Name one of the dumps in " BACKUP_DUMPS ":", problem);
+    else
+        (void)backup_fail(status,
+                          "%s, and the daily backup has none in " BACKUP_DUMPS ". Copy one there, "
+                          "or see \"Restore by hand\" in %s",
+                          problem, installed_guide(RESTORE_GUIDE, guide));
+    for (int i = 0; i < count; i++) {
+        fprintf(stderr, "  %s\n", dumps[i]->d_name);
+        free(dumps[i]);
+    }
+    free(dumps);
+    return status;
+}
+
+static void mention_newer(const char *name)
+{
+    struct dirent **dumps = NULL;
+    const int count = scandir(".", &dumps, is_unconfirmed, alphasort);
+
+    if (count > 0 && strcmp(dumps[count - 1]->d_name, name) > 0)
+        cmd_warn("%s is newer, but has not passed the comparison, so it may lack events",
+                 dumps[count - 1]->d_name);
+    for (int i = 0; i < count; i++)
+        free(dumps[i]);
+    free(dumps);
+}
+
+enum status dumps_open(const char *given, char name[BACKUP_NAME_MAX], int *file)
+{
+    static const char directory[] = BACKUP_DUMPS "/";
+    const char *wanted = given != NULL ? given : BACKUP_LATEST;
+
+    TRY(enter_directory());
+    if (strncmp(wanted, directory, strlen(directory)) == 0)
+        wanted += strlen(directory);
+    if (strpbrk(wanted, "/\n") != NULL || strlen(wanted) >= BACKUP_NAME_MAX)
+        return dumps_suggest(ST_USAGE, "the dump must be a file in the backup's directory");
+    if (strcmp(wanted, BACKUP_LATEST) == 0)
+        mention_newer(name_latest(name));
+    else
+        snprintf(name, BACKUP_NAME_MAX, "%s", wanted);
+    *file = open_dump(name);
+    if (*file >= 0)
+        return ST_OK;
+    return dumps_suggest(ST_REFUSED,
+                         given != NULL ? "there is no such dump" : "there is no " BACKUP_LATEST);
 }

@@ -34,24 +34,12 @@ struct difference {
     int64_t restores; /* runs of migrate --restored since then */
 };
 
-struct call {
-    const char *function, *first, *second;
-};
-
-static enum status exec_call(void *arg)
-{
-    const struct call *call = arg;
-
-    return step_reset_environment() ? step_exec(call->function, call->first, call->second)
-                                    : ST_NOMEM;
-}
-
 static enum status list_history(struct backup_step step, int dump, const char *list)
 {
     step.input = dump;
     if (lseek(dump, 0, SEEK_SET) != 0)
         return backup_fail(ST_IO, BACKUP_DUMPS ": %s", strerror(errno));
-    return step_run(&step, exec_call, &(struct call){"list_history", list, NULL});
+    return step_run(&step, step_exec_call, &(struct step_call){"list_history", list, NULL});
 }
 
 static void write_date(time_t moment, char date[DATE_MAX])
@@ -75,8 +63,8 @@ static enum status compare(struct backup_step step, time_t dumped_at, int64_t lo
     if (lost_at != 0)
         write_date((time_t)lost_at + (time_t)PURGE_DAYS * DAY, purged_until);
     step.output = fileno(output);
-    status =
-        step_run(&step, exec_call, &(struct call){"compare_histories", recent_since, purged_until});
+    status = step_run(&step, step_exec_call,
+                      &(struct step_call){"compare_histories", recent_since, purged_until});
     rewind(output);
     if (status == ST_OK &&
         fscanf(output,
@@ -107,11 +95,12 @@ static enum status refuse_loss(const struct difference *d, int64_t *lost_at)
         return ST_OK;
     if (*lost_at == 0)
         *lost_at = clock_wall();
-    return backup_fail(ST_REFUSED,
-                       "the database has lost %" PRId64 " of the %" PRId64 " events in the last "
-                       "confirmed dump, so newer dumps do not replace it. Restore the database, or "
-                       "accept the loss: see \"If the database has lost events\" in %s",
-                       d->missing, d->had, installed_guide(BACKUP_GUIDE, guide));
+    return backup_fail(
+        ST_REFUSED,
+        "the database has lost %" PRId64 " of the %" PRId64 " events in the last "
+        "confirmed dump, so newer dumps do not replace it. Run sudo hookonce backup restore, or "
+        "accept the loss: see \"If the database has lost events\" in %s",
+        d->missing, d->had, installed_guide(BACKUP_GUIDE, guide));
 }
 
 enum status history_begin(const struct backup_step *step, int dump)

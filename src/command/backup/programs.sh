@@ -156,7 +156,7 @@ restore() {
     "$bin/pg_restore" --username=verifier --dbname=scratch --use-list=contents --exit-on-error --no-owner --no-acl --no-comments \
         --no-tablespaces --no-publications --no-subscriptions --no-security-labels dump ||
         fail "the newest dump does not restore as an ordinary role. If one of its objects needs a superuser, test it by hand," \
-            "with the commands that create billing_new in the guide backup.md"
+            "with the commands that create billing_new in the guide restore.md"
 }
 
 # An application may have a webhook_inbox of its own, in another schema.
@@ -209,6 +209,51 @@ verify() { # DIRECTORY SERVICES-ROLE
     wait $!
     report
     report_needs "$2"
+}
+
+# The remaining functions serve backup restore, and read the dump on standard input.
+
+digest() {
+    sha256sum
+}
+
+list_contents() {
+    choose_pg_restore
+    "$pg_restore" --list --create
+}
+
+# Prints those statements about the dumped database itself that match a pattern, with another name for the database. A
+# setting's value may have several lines, and any role can write one, so only a line outside quotes begins a statement.
+database_statements() { # PATTERN NAME [ENTRY]
+    choose_pg_restore
+    script=$("$pg_restore" --create --use-list=/dev/fd/3 --file=- 3<<LIST
+${3:-}
+LIST
+    )
+    printf '%s\n' "$script" | awk -v pattern="$1" -v name="$2" -v apostrophe="'" '
+        quote == "" && /^(--|\\)/ { next }
+        quote == "" { wanted = $0 ~ pattern; sub(/DATABASE ("([^"]|"")*"|[^ ;]+)/, "DATABASE " name) }
+        wanted { print }
+        {
+            for (n = 1; n <= length($0); n++) {
+                character = substr($0, n, 1)
+                if (character == quote) quote = ""
+                else if (quote == "" && (character == apostrophe || character == "\"")) quote = character
+            }
+        }'
+}
+
+creation() { # NAME
+    database_statements '^CREATE DATABASE ' "$1"
+}
+
+properties() { # NAME ENTRY-OF-THE-PRIVILEGES, or 0
+    database_statements '^(ALTER DATABASE|ALTER ROLE|GRANT|REVOKE) ' "$1" "${2#0}"
+}
+
+load() { # MAJOR DATABASE
+    choose pg_restore "$1"
+    exec "$bin/pg_restore" --single-transaction --no-password --username=postgres --dbname="$2"
 }
 
 "$@"

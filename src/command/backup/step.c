@@ -78,6 +78,13 @@ enum status step_exec(const char *function, const char *first, const char *secon
     return ST_IO;
 }
 
+enum status step_exec_call(void *call)
+{
+    const struct step_call *c = call;
+
+    return step_reset_environment() ? step_exec(c->function, c->first, c->second) : ST_NOMEM;
+}
+
 /* Its own session keeps the child away from root's terminal, and lets one signal reach all that it
  * starts. A change of user clears the signal for the parent's death, so that is set last. */
 static bool enter(const struct backup_step *step, int errors)
@@ -182,8 +189,9 @@ static int end(pid_t pid)
 
 static enum status report(const struct backup_step *step, FILE *errors)
 {
+    static const char prefix[] = "hookonce: "; /* from cmd_fail, which adds it again */
     char message[MESSAGE_MAX];
-    size_t len;
+    size_t len, start = 0;
 
     if (step->quiet)
         return ST_REFUSED;
@@ -193,7 +201,9 @@ static enum status report(const struct backup_step *step, FILE *errors)
         len--;
     if (len == 0)
         return backup_fail(ST_IO, "a process of the user %s was killed", step->user);
-    return backup_fail(ST_IO, "%.*s", (int)len, message);
+    if (len > strlen(prefix) && memcmp(message, prefix, strlen(prefix)) == 0)
+        start = strlen(prefix);
+    return backup_fail(ST_IO, "%.*s", (int)(len - start), message + start);
 }
 
 enum status step_run(const struct backup_step *step, enum status (*work)(void *arg), void *arg)
@@ -205,8 +215,10 @@ enum status step_run(const struct backup_step *step, enum status (*work)(void *a
     fflush(stdout);
     pid = errors != NULL ? fork() : -1;
     if (pid == 0) {
-        if (enter(step, fileno(errors)))
-            _exit(status_exit(work(arg)));
+        if (enter(step, fileno(errors))) {
+            status = work(arg);
+            _exit(status_exit(fflush(stdout) == 0 ? status : ST_IO));
+        }
         fprintf(stderr, "cannot run a process as the user %s", step->user);
         _exit(status_exit(ST_IO));
     }
@@ -217,4 +229,34 @@ enum status step_run(const struct backup_step *step, enum status (*work)(void *a
     if (errors != NULL)
         fclose(errors);
     return status;
+}
+
+enum status step_capture(struct backup_step step, enum status (*work)(void *arg), void *arg,
+                         struct buf *output)
+{
+    FILE *file = tmpfile();
+    char block[MESSAGE_MAX];
+    enum status status;
+
+    if (file == NULL)
+        return backup_fail(ST_IO, "a temporary file: %s", strerror(errno));
+    step.output = fileno(file);
+    status = step_run(&step, work, arg);
+    rewind(file);
+    buf_text(output, "");
+    for (size_t len; (len = fread(block, 1, sizeof(block), file)) > 0;)
+        buf_add(output, block, len);
+    fclose(file);
+    return status == ST_OK && buf_failed(output) ? backup_fail(ST_NOMEM, "out of memory") : status;
+}
+
+void step_print(const char *text)
+{
+    char line[MESSAGE_MAX], clean[MESSAGE_MAX];
+
+    for (; *text != '\0'; text = text_next_line(text)) {
+        snprintf(line, sizeof(line), "%.*s", (int)strcspn(text, "\n"), text);
+        text_clean(clean, sizeof(clean), line, sizeof(clean), 0);
+        puts(clean);
+    }
 }

@@ -25,11 +25,11 @@ ON CONFLICT (name) DO UPDATE
 RETURNING 1
 
 -- name: sink_state_pause
--- Pauses the sink, unless it is paused already.
+-- Pauses the sink, unless an operator has paused it already.
 INSERT INTO hookonce_sinks AS s (name, paused_at, pause_note)
 VALUES ($name, now(), $note)
-ON CONFLICT (name) DO UPDATE SET paused_at = now(), pause_note = $note
-  WHERE s.paused_at IS NULL
+ON CONFLICT (name) DO UPDATE SET paused_at = now(), pause_note = $note, paused_by_restore = false
+  WHERE s.paused_at IS NULL OR s.paused_by_restore
 RETURNING 1
 
 -- name: sink_state_resume

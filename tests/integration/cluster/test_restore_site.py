@@ -1,4 +1,4 @@
-"""A host restores one customer's site by the commands of scaling.md. The site gains no rights and loses none."""
+"""A host restores one customer's site by the commands of restore.md. The site gains no rights and loses none."""
 import os
 import pathlib
 import subprocess
@@ -60,7 +60,9 @@ class RestoreSite(unittest.TestCase):
         """Returns the guide's commands."""
         self.succeed("pg_dump -Fc -d shop -f shop.dump")
         self.assertEqual(self.deliver("evt_2"), "processed")
-        return guides.blocks("backup", "Restore a site")[0]
+        (self.dir / "new.conf").touch(0o600)
+        (self.dir / "new.conf").write_text("database = %s\n" % url("shop_new", "shop"))
+        return " &&\n".join(block.strip() for block in guides.blocks("restore", "Restore by hand")[:3])
 
     def assert_restored(self):
         sql("postgres", "postgres", "DROP DATABASE shop_old")

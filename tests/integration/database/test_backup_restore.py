@@ -1,4 +1,4 @@
-"""The database moves to another place, by the commands of backup.md. There are two servers, this run's and the
+"""The database moves to another place, as database.md describes. There are two servers, this run's and the
 system's own: what moves goes from the older version to the newer one. Every kind of row goes along."""
 import os
 import re
@@ -74,20 +74,14 @@ class Moves(releases.Old):
         for command in ("worker", "dispatch"):
             self.run_new(command, "--drain")
 
-    def restore(self, *changes):
-        """The commands of backup.md, with these changes; the dump is carried to the other server."""
-        commands = guides.blocks("backup", "Make a backup")[0] + guides.blocks("backup", "Restore hookonce's database")[1]
-        changes += (("sudo -u postgres ", ""), ("sudo cat", "cat"), ("/var/backups/hookonce/latest.dump", "billing.dump"),
-                    ("hookonce migrate", hook.OPERATOR + " >/dev/null migrate"))
-        for old, new in changes:
-            self.assertIn(old, commands)
-            commands = commands.replace(old, new)
-        here, there = commands.split("createdb")
-        self.run_told(here, self.server)
-        self.run_told("createdb" + there, self.other)
+    def restore(self, options=""):
+        """The dump of backup.md is carried to the other server."""
+        self.run_told(guides.blocks("backup", "Make a backup")[0].replace("sudo -u postgres ", ""), self.server)
+        self.run_told("createdb %s -E UTF8 -l C.UTF-8 -T template0 billing_new; pg_restore -1 -d billing_new billing.dump\n"
+                      "%s >/dev/null migrate --moved --database postgresql:///billing_new" % (options, hook.OPERATOR), self.other)
         url = self.other.replace("dbname=postgres", "dbname=billing_new")
         # The audit entry of this command is the only row that the dump lacks.
-        self.assertEqual(hook.psql(url, "DELETE FROM hookonce_actions WHERE command ~ '--restored' RETURNING command")[0], ("migrate --restored",))
+        self.assertEqual(hook.psql(url, "DELETE FROM hookonce_actions WHERE command ~ '--moved' RETURNING command")[0], ("migrate --moved",))
         return url
 
     def test_dump(self):
@@ -109,7 +103,7 @@ class Moves(releases.Old):
         self.configure(self.db.url)
         self.run_new("migrate")  # hands over the other objects
         self.rows_before = self.rows(self.db.url)
-        url = self.restore(("createdb", "createdb -O hooks_owner"))
+        url = self.restore("-O hooks_owner")
         self.assertEqual(hook.psql(url, "SELECT DISTINCT tableowner FROM pg_tables WHERE schemaname = 'public'"), [("hooks_owner",)])
         self.assertGoesOn(url.replace("user=postgres", "user=hooks_owner"))
 

@@ -43,7 +43,7 @@ class Restored(Forward):
         self.last = int(new.removeprefix("outbox:"))
 
     def documented(self, url):
-        self.assertIn("hookonce migrate --restored --database", "".join(guides.blocks("backup", "Restore hookonce's database")))
+        self.assertIn("hookonce migrate --restored", "".join(guides.blocks("restore", "Restore by hand")))
         self.assertIn("was restored", self.cli("migrate", "--restored", "--database", url))
         self.assertIn("migrate --restored", self.cli("log", "--database", url))
 

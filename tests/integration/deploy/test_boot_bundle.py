@@ -216,7 +216,7 @@ class Bundle(unittest.TestCase):
         hook.wait_for(lambda: re.search("(?m)^Subject: .*RESOLVED.*backup", mails.read_text()), 300, "the end of the alert")
 
     def check_restore(self, mails):
-        """The database is dropped. Its dump has old heartbeats, and lacks an event. The alert leads to the installed guide."""
+        """The database is dropped. Its dump has old heartbeats, and lacks an event. The alert names the command, which prints the other steps."""
         self.as_root(DUMP_OF_YESTERDAY)
         self.check_works("www-data")
         lost = {**json.loads(hook.event(self.sent[-1], "customer.created", {"id": "cus_1"})), "object": "event", "created": int(time.time())}
@@ -225,13 +225,10 @@ class Bundle(unittest.TestCase):
                      shlex.quote(guides.blocks("production", "Add an API key")[1] + "api = http://127.0.0.1:3001\n"))
         self.as_root("sudo -u postgres dropdb --force billing; sed -i '$d' /srv/events")
         self.deliver()
-        advice = hook.wait_for(lambda: re.search(r"restore it: (hookonce backup) ", " ".join(mails.read_text().replace("=\n", "").split())), 600, "the alert")
-        guide, = re.findall(r"follow (\S+)", self.host.run(advice[1]))
-        _, restore, rename, reconcile, *_, resume = blocks = guides.blocks("backup", "Restore hookonce's database")
-        self.assertTrue(all(block in self.host.run("cat " + guide) for block in blocks))
-        self.host.run("cd /\n" + restore + rename)
+        advice = hook.wait_for(lambda: re.search(r"restore it with (sudo hookonce backup restore)", " ".join(mails.read_text().replace("=\n", "").split())), 600, "the alert")
+        report = self.host.run(advice[1] + " --yes")
         self.assertNotIn("responder_down", self.host.run("sudo hookonce causes; sudo systemctl start hookonce-alerts", code=None))
-        self.host.run(reconcile.replace("'2026-12-26 02:50Z'", "1h") + resume)
+        self.host.run("cd /\n" + "\n".join(re.findall(r"(?m)^     (sudo .*)", report)))
         self.check_works("www-data")
         hook.wait_for(lambda: "RESOLVED database unavailable" in mails.read_text(), 600, "the end of the alert")
 

@@ -459,9 +459,10 @@ class DailyBackup(unittest.TestCase):
         self.backup("enable")
         self.assertEqual([(f["severity"], "is unknown" in str(f)) for f in self.findings("hookonce")], [("warning", True)])
 
-    def test_arguments_lead_to_the_guide(self):
-        for command in "restore", "verify old.dump":
-            self.assertIn("/guides/operate/backup.md", self.backup(command, code=2))
+    def test_it_leads_to_the_restore(self):
+        self.assertRegex(self.backup(""), "sudo hookonce backup restore, .*/guides/operate/restore.md")
+        self.assertIn("the daily backup has none", self.backup("restore", code=1))
+        self.backup("verify old.dump", code=2)
 
     def test_verify_passes_unusual_databases_and_names_their_needs(self):
         """The dump was also copied back from another machine, which has turned the link into a file."""
@@ -654,7 +655,7 @@ class DailyBackup(unittest.TestCase):
         self.assertNoScratch()
 
     def test_the_guide_creates_a_database_in_an_old_cluster(self):
-        commands = re.findall(r"createdb (?:-h db2 )?(-E .*billing\w*)", guides.read("backup") + guides.read("database"))
+        commands = re.findall(r"createdb (?:-h db2 |-O shop )(-E .*(?:billing|shop_new))", guides.read("restore") + guides.read("database"))
         self.assertEqual(len(commands), 2)
         programs = self.sql("SELECT setting FROM pg_config WHERE name = 'BINDIR'")
         as_postgres = "cd /var/lib/postgresql; sudo -u postgres env LOCPATH=/var/locales PGHOST=%s PGPORT=5499 %s/" % (SOCKETS, programs)

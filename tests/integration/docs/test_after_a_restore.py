@@ -1,4 +1,4 @@
-"""An owner follows Going to production, and one day Backup and recovery. The site then works, and so does its daily backup."""
+"""An owner follows Going to production, and one day Restore a backup. The site then works, and so does its daily backup."""
 import json
 import re
 import shutil
@@ -10,7 +10,6 @@ import guides
 import hook
 import private_server
 
-RESTORE = "Restore hookonce's database"
 # Stripe's API, whose list of events is a file.
 API = "mkdir -p api/v1; echo '%s' >api/v1/events; setsid python3 -m http.server -b 127.0.0.1 -d api 3001 >/dev/null 2>&1 &"
 API_KEYS = "api = http://127.0.0.1:3001\napi_key = file:/etc/hookonce.billing.key\n"
@@ -45,13 +44,11 @@ class AfterARestore(unittest.TestCase):
         self.assertEqual(self.host.curl(first_hour.PATH, "-H", "Stripe-Signature: " + hook.sign(body), "--data-binary", body),
                          (200, '{"outcome":"%s"}\n' % outcome))
 
-    def restore(self):
-        """Steps 2 to 4, and 6. test_restore_recipe.py has the other situations."""
-        _, restore, rename, reconcile, *_, resume = guides.blocks("backup", RESTORE)
-        self.host.run(restore + rename)
+    def take_steps(self, report):
+        """test_restore_command.py has the other situations."""
         self.host.run(API % ('{"has_more": false, "data": [%s]}' % event("evt_lost")))
         hook.wait_for(lambda: "has_more" in self.host.run("curl -s http://127.0.0.1:3001/v1/events", code=None), 60, "the API")
-        self.host.run(reconcile.replace("'2026-12-26 02:50Z'", "1h") + resume)
+        self.host.run("cd /\n" + "\n".join(re.findall(r"(?m)^     (sudo .*)", report)))
 
     def check_goes_on(self):
         for name, outcome in ("evt_before", "duplicate"), ("evt_lost", "duplicate"), ("evt_later", "processed"):
@@ -61,10 +58,11 @@ class AfterARestore(unittest.TestCase):
 
     def test_on_the_same_server(self):
         """Pasting the guides' blocks once more does no harm."""
-        self.restore()
+        restore = guides.blocks("restore", "Restore a backup")[0].replace("restore", "restore --yes")
+        report = self.host.run(restore)
+        self.assertIn("has already replaced the database", self.host.run(restore))
+        self.take_steps(report)
         self.check_goes_on()
-        self.host.run("sudo -u postgres dropdb billing_old; sudo -u postgres createdb billing_new")  # as after a restore that has failed
-        self.host.run("schema=public\n" + guides.blocks("backup", RESTORE)[2], code=4)
         self.host.run(guides.blocks("production", "Back up the database")[0])
         self.deliver("evt_later", "duplicate")
 
@@ -73,11 +71,11 @@ class AfterARestore(unittest.TestCase):
         for file in old.path(old.env["HOME"]).iterdir():
             if file.name.startswith(("hookonce.", "latest.")):
                 shutil.copyfile(file, self.host.path(self.host.env["HOME"], file.name))
-        prepare, start = guides.blocks("backup", "Restore on a new server")
+        prepare, start = guides.blocks("restore", "Restore on a new server")
         self.assertIn("/etc/hookonce.billing.key", self.host.run(prepare, code=3))
         self.host.run("install -m 640 -g hookonce hookonce.billing.key /etc; hookonce backup verify")
         self.assertIn("has lost 1 of the 1 events", self.host.run("hookonce backup run", code=1))
-        self.restore()
+        self.take_steps(self.host.run("sudo hookonce backup restore --yes"))
         self.host.run(start + guides.blocks("production", "Back up the database")[0])
         self.check_goes_on()
 

@@ -1,4 +1,4 @@
-"""The commands, SQL, C and configuration in the guides do what the guides say. The procedures of backup.md run in
+"""The commands, SQL, C and configuration in the guides do what the guides say. The procedures of restore.md run in
 database/, the alerts in cli/test_metrics.py, and the update of the examples in worker/test_example_handlers.py."""
 import hashlib
 import hmac

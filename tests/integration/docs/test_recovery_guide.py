@@ -1,4 +1,4 @@
-"""Follows the commands of backup.md for a site that forwards to an application with marks."""
+"""Follows the commands of restore.md for a site that forwards to an application with marks."""
 import json
 import os
 import pathlib
@@ -14,8 +14,8 @@ from receiver import Receiver
 # The tests' server needs no sudo.
 PRELUDE = """sudo() { [ "$1" != -u ] || shift 2; "$@"; }
 """
-# The endpoint and the forward have the same name as the database.
-DATABASE_NAME = r"billing(?=_|'|\")|(?<=-d )billing|(?<=DATABASE )billing|(?<=TO )billing"
+# The guides' databases. The endpoint and the forward are named billing too.
+DATABASE_NAME = r"shop(?=_|'|\"| RENAME)|(?<=-d )billing"
 
 
 @hook.slow
@@ -47,7 +47,7 @@ class Recovery(Forward):
         self.dispatch()
 
     def follow(self, commands):
-        for word, own in (("'2026-12-26 02:50Z'", "1h"), ("replay", "replay --yes")):
+        for word, own in (("'2026-12-26 02:50Z'", "1h"), ("replay", "replay --yes"), ("-O shop", ""), ("-U shop", ""), ("shop.dump", "billing.dump")):
             commands = commands.replace(word, own)
         env = hook.environment(HOOKONCE_CONF=self.conf, PGHOST=re.search(r"host=(\S+)", self.db.url)[1], PGUSER="postgres",
                                PATH=hook.BUILD + ":" + os.environ["PATH"])
@@ -56,14 +56,23 @@ class Recovery(Forward):
         self.assertEqual(run.returncode, 0, run.stdout)
         return run.stdout
 
+    def write_copy(self, name, url):
+        (self.directory / name).touch(0o600)
+        (self.directory / name).write_text(pathlib.Path(self.conf).read_text().replace(self.db.url, url))
+
     def restore_inbox(self, rebuilt=False):
-        """Steps 2 to 4. Returns the command of step 6 that resumes the forward."""
-        _, restore, rename, reconcile, *_, last = guides.blocks("backup", "Restore hookonce's database")
+        """Steps 1 to 4 of a restore by hand. Returns the command that resumes."""
+        restore, prepare, rename, review, _, resume = guides.blocks("restore", "Restore by hand")
         if rebuilt:
-            restore = re.sub(".*pg_restore.*\n.*psql.*\n", "schema=public &&\n", restore)
-        self.follow(restore.replace("/var/backups/hookonce/latest.dump", "billing.dump") + rename + reconcile.strip() + " --type order.paid" * rebuilt)
+            restore = re.sub(" &&\npg_restore.*", "", restore)
+        self.write_copy("new.conf", self.db.url.replace(self.db.name, self.db.name + "_new"))
+        self.follow(restore + prepare + rename)
+        self.follow("hookonce reconcile billing --since 1h --type order.paid" if rebuilt else self.advised(review))
         self.dispatch()
-        return last.splitlines(keepends=True)[0]
+        return resume
+
+    def advised(self, review):
+        return re.search("run (hookonce reconcile .*?),", self.follow(review))[1]
 
     def test_the_application(self):
         self.site("order = all")
@@ -74,7 +83,7 @@ class Recovery(Forward):
         backup, self.failing = dict(self.marks), set()
         self.cli("outbox", "retry", "--yes")
         self.arrive("after")
-        pause, resend, shown, resume = guides.blocks("backup", "Your application's database was restored")
+        pause, resend, shown, resume = guides.blocks("restore", "Your application's database was restored")
         self.follow(pause)
         self.marks = backup
         self.arrive("new")
@@ -107,7 +116,7 @@ class Recovery(Forward):
         self.assertIn("the api_key of billing is a path, which is used as plain text: write file:PATH", run.stderr)
 
     def test_shared_hosting(self):
-        """The account has the programs in bin, and its configuration in its home directory. The tables are in the schema hooks."""
+        """The control panel has restored the backup, and the configuration is changed in place of a renaming. The tables are in the schema hooks."""
         self.site()
         conf, copy = pathlib.Path(self.conf), hook.Database(migrate=False)
         self.addCleanup(copy.close)
@@ -118,17 +127,12 @@ class Recovery(Forward):
         self.arrive("listed")
         self.arrive("unlisted")
         del self.listed[0]
-        (self.directory / "bin").symlink_to(hook.BUILD)
-        old = conf.read_text()
-        new = old.replace(self.db.url, copy.url)
-        self.assertNotEqual(new, old)
-        for name, text in ("old", old), ("new", new):
-            (self.directory / (".hookonce.%s.conf" % name)).touch(0o600)
-            (self.directory / (".hookonce.%s.conf" % name)).write_text(text)
-        prepare, fetch, count, resume = guides.blocks("backup", "Restore on shared hosting")
+        self.write_copy("old.conf", self.db.url)
+        self.write_copy("new.conf", copy.url)
+        _, prepare, _, review, count, resume = guides.blocks("restore", "Restore by hand")
         self.follow(prepare)
-        conf.write_text(new)
-        self.follow(fetch)
+        conf.write_text((self.directory / "new.conf").read_text())
+        self.follow(self.advised(review))
         self.assertRegex(self.follow(count), '(?m)^"billing" "unlisted"\n1 missing$')
         self.dispatch()
         self.assertEqual(len(self.app.requests), 3)
@@ -144,7 +148,7 @@ class Recovery(Forward):
         self.arrive("after")
         start = self.restore_inbox(rebuilt=True)
         self.marks = backup
-        self.follow(guides.blocks("backup", "Your application's database was restored")[1] + start)
+        self.follow(guides.blocks("restore", "Your application's database was restored")[1] + start)
         self.dispatch()
         self.assertEqual(list(self.marks.values()), ["before", "after"])
         tokens = [int(request.headers["Fencing-Token"]) for request in self.app.requests]

@@ -459,7 +459,7 @@ class History(CheckedSite):
         self.inbox_backup = copy.deepcopy((self.stored, self.redacted, [(app.model, app.schedule, app.applied) for app in self.apps.values()]))
 
     def restore_inbox(self):
-        """Follows backup.md. The responders run before the missing events are fetched, so the provider's retries and new events
+        """Follows restore.md. The responders run before the missing events are fetched, so the provider's retries and new events
         come first. Before any dispatcher starts, the operator repeats the backfill and the resends."""
         if not self.inbox_backup:
             self.back_up_inbox()

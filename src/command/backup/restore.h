@@ -1,0 +1,120 @@
+/* restore.h: what the files of hookonce backup restore share.
+ * A dump is restored as a copy beside the site's database. One transaction then renames both, and
+ * nothing before it changes the site. The copy is named after the dump's digest, so a repeated
+ * command continues with it, and no database is ever dropped.
+ * Except where noted, the functions are work for step_run. Their argument is a struct restoration,
+ * and they write their failure to standard error. */
+#ifndef HOOKONCE_BACKUP_RESTORE_H
+#define HOOKONCE_BACKUP_RESTORE_H
+
+#include "backup.h"
+
+#include "admin/audit.h"
+#include "outbox/restore.h"
+#include "postgres/db_place.h"
+
+/* How the events of an endpoint can be fetched again. */
+enum recovery { RECOVERY_NONE, RECOVERY_NEEDS_KEY, RECOVERY_RECONCILE };
+
+/* What the configuration's user has found out. */
+struct restore_site {
+    struct db_place place;         /* with the user and the database filled in */
+    char schema[BACKUP_NAME_MAX];  /* "": the configuration names none */
+    char started[BACKUP_NAME_MAX]; /* identifies the server; "": the login has failed */
+    char endpoints[RESTORE_ENDPOINTS_MAX], sinks[RESTORE_SINKS_MAX];
+    struct {
+        char name[CONF_NAME_MAX + 1]; /* "" after the last */
+        enum recovery recovery;
+        bool has_tenants;
+    } sections[CONF_ENDPOINTS_MAX];
+};
+
+/* The last restore, as it is saved before the renaming. Only that renaming makes copy_id the id of
+ * the site's database, so the record needs no update that a kill could prevent. */
+struct restore_record {
+    char copy_id[BACKUP_NAME_MAX];
+    char copy[BACKUP_NAME_MAX];   /* the copy's name, which tells the dump's content */
+    char dump[BACKUP_NAME_MAX];   /* the dump's name */
+    char schema[BACKUP_NAME_MAX]; /* of the dump's inbox */
+    char former[BACKUP_NAME_MAX]; /* the new name of the site's database; "": there was none */
+    bool is_finished;             /* the command has run to its end */
+};
+
+struct restoration {
+    struct restore_site site;
+    struct restore_record record;
+    struct actor actor;
+
+    /* From the dump, and root's. */
+    const char *contents;   /* as pg_restore lists them */
+    const char *creation;   /* the copy's CREATE DATABASE */
+    const char *properties; /* the statements that give it the dumped settings and privileges */
+
+    /* From the server. */
+    char database_id[BACKUP_NAME_MAX]; /* of the site's database; "": it does not exist */
+    char data_directory[CONF_PATH_MAX];
+    bool is_dumped_database; /* it is the very one that was dumped */
+    bool is_loaded;          /* the copy has the dump's content */
+    bool lists_all;          /* the report has every event, however many there are */
+};
+
+/* restore_site.c: as the configuration's user. */
+
+/* Fills site. */
+enum status restore_read_site(void *restoration) MUST_CHECK;
+/* After the renaming: tests the login, and lets the reviews' period end now. */
+enum status restore_enter_site(void *restoration) MUST_CHECK;
+
+/* restore_session.c: from here on, as BACKUP_ADMIN. These are not work for step_run. */
+
+/* Writes the reason for a failure, and returns the status. */
+enum status restore_fail(enum status status, const char *format, ...) PRINTF_LIKE(2, 3);
+/* The same for a refusal, which also names the guide for a restore by hand. */
+enum status restore_refuse(const char *format, ...) PRINTF_LIKE(1, 2);
+/* The same with the session's error. Passes ST_OK on. */
+enum status restore_db_result(struct db *db, enum status status) MUST_CHECK;
+/* Sets the environment in which PostgreSQL's programs reach the server. */
+bool restore_set_environment(const struct restoration *r) MUST_CHECK;
+/* The next three functions do not report a failure. The caller frees *db in any case. */
+/* Opens a session whose search_path has only the catalogue, so that it finds none of a site's
+ * functions or operators. database NULL: the server's own. */
+enum status restore_open(const struct restoration *r, const char *database,
+                         struct db **db) MUST_CHECK;
+/* Opens a session with the inbox of the copy, to which only superusers have had access. */
+enum status restore_open_copy(const struct restoration *r, struct db **db) MUST_CHECK;
+/* Runs a statement in which %I stands for the inbox's schema. */
+enum status restore_query(const struct restoration *r, struct db *db, const char *sql,
+                          const struct db_params *params, struct db_rows **rows) MUST_CHECK;
+
+/* restore_check.c */
+
+/* Refuses a server that is not this host's. Fills database_id and data_directory. */
+enum status restore_find_server(void *restoration) MUST_CHECK;
+/* Refuses another owner's site, and an application's tables. Fills is_dumped_database, and the
+ * record's schema and former. */
+enum status restore_check(void *restoration) MUST_CHECK;
+
+/* restore_copy.c */
+
+/* Creates the copy, unless it exists. Fills is_loaded, and the record's copy_id. */
+enum status restore_create_copy(void *restoration) MUST_CHECK;
+/* Restores the dump on standard input, in one transaction. */
+enum status restore_load_copy(void *restoration) MUST_CHECK;
+/* Migrates the copy, opens its reviews, pauses its sinks and grants the site's privileges. */
+enum status restore_prepare_copy(void *restoration) MUST_CHECK;
+/* Gives the copy the settings and the name of the site's database. */
+enum status restore_swap(void *restoration) MUST_CHECK;
+
+/* restore_report.c */
+
+/* Prints what only the former database has, and the remaining steps. */
+enum status restore_report(void *restoration) MUST_CHECK;
+
+/* restore_record.c: as root. These are not work for step_run. */
+
+/* Returns false if there is no record. */
+bool restore_record_load(struct restore_record *record) MUST_CHECK;
+/* Replaces the record durably, in one step. Reports a failure. */
+enum status restore_record_save(const struct restore_record *record) MUST_CHECK;
+
+#endif
