@@ -120,7 +120,7 @@ SELECT last_error FROM unnest(($keys::text[])[:20]) AS given (key), LATERAL (
        OFFSET 0) AS receipt
  WHERE $cause IN (:receipt_cause, :receipt_broad_cause)
 UNION ALL
-SELECT last_error FROM hookonce_queue, LATERAL (SELECT o.test FROM outbox AS o WHERE o.id = message_id) AS message
+SELECT last_error FROM hookonce_queue AS q, LATERAL (SELECT o.test FROM outbox AS o WHERE o.id = q.message_id) AS message
  WHERE message_id = ANY (($ids::bigint[])[:20]) AND $cause IN (:message_cause, :message_broad_cause)
 LIMIT 1
 

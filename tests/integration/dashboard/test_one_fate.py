@@ -167,6 +167,14 @@ class Actions(Case):
         self.assertIn("replayed by anna: x", page.texts)
         self.assertEqual(self.dispatch(), [("evt_1", "/app"), ("evt_1", "/crm")])
 
+    def test_a_replay_does_not_hide_that_it_sends_nothing(self):
+        self.write_conf("page_operators = anna", hook.ENDPOINT, "builtin_handlers = on", "forward = %s/app" % self.app.url, "order = all", "latest = on")
+        for n in 1, 2:
+            self.assertAnswer(self.cgi(hook.paid("evt_%d" % n, "in_1", created=n)), 200)
+            self.dispatch()
+        question = self.do(409, note="x", **self.buttons("event?id=evt_1")["Replay event"])
+        self.assertIn("1 excluded: superseded", " ".join(question.notices))
+
     def test_send_anyway_sends_only_the_skipped_forward(self):
         self.skip_the_route()
         buttons = self.buttons("event?id=evt_1")
