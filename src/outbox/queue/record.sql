@@ -118,8 +118,8 @@ SELECT
 -- name: sink_queue_record_late
 -- Records the result of an attempt whose delivery an operator has skipped while it ran. A skip cannot recall a request, so
 -- a success makes the skipped message a delivered one. A failure goes into the history, and so does a success if the message
--- has already been queued again. A redacted message keeps no response. Returns no row if the message is locked: try again.
--- Otherwise returns whether the message has become a delivered one. $results has only this attempt.
+-- has already been queued again. A redacted message keeps no response. $results has only this attempt.
+-- Returns whether the message has become a delivered one, or no row if it is locked: try again.
 WITH given AS (
   SELECT r.*, now() - $started_ms_ago * interval '1 millisecond' AS started_at
     FROM jsonb_to_recordset($results) AS r (token bigint, id bigint, outcome text, result jsonb, error text)
