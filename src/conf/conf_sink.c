@@ -558,8 +558,8 @@ static const struct conf_word confirmations[] = {{"on", CONF_ONCE_ON},   {"true"
                                                  {"no", CONF_ONCE_OFF},  {NULL, 0}};
 
 static const struct conf_word signed_urls[] = {{"endpoint", SIGN_URL_ENDPOINT},
-                                               {"sink", SIGN_URL_SINK},
                                                {"forward", SIGN_URL_SINK},
+                                               {"sink", SIGN_URL_SINK},
                                                {NULL, 0}};
 
 const struct conf_key conf_forward_keys[] = {

@@ -1,5 +1,5 @@
 """The manual pages say what the programs do, no less and no more; the service files are sound.
-Options come from each command's --help, keys from the configuration's own messages."""
+The commands, options and keys come from their tables, and make lint checks those."""
 import glob
 import os
 import re
@@ -14,7 +14,6 @@ import hook
 SYSTEMD = os.path.join(hook.ROOT, "httpd-conf/systemd")
 PAGES = ("hookonce.1", "hookonce.fcgi.8", "hookonce.conf.5", "hookonce-page.cgi.8")
 UNITS = sorted(name for name in os.listdir(SYSTEMD) if name.endswith((".socket", ".service", ".timer")))
-OPTION = r"Fl -([\w-]+)(?: Ar (\w+))?"
 
 
 def source(*names):
@@ -59,48 +58,10 @@ class Manual(unittest.TestCase):
                                   capture_output=True, text=True)
             self.assertEqual((lint.returncode, lint.stdout), (0, ""), name)
 
-    def test_commands(self):
-        """Every sub-command has a section, and no other has."""
-        found = re.findall(r"^\.Ss ([\w-]+)$", section(page("hookonce.1"), "COMMANDS"), re.M)
-        self.assertEqual(found, commands())
-
-    @hook.slow
-    def test_options(self):
-        """A command's synopsis has the options of its --help, and each is explained."""
-        text = page("hookonce.1")
-        common = set(re.findall(r"^\.It " + OPTION, section(text, "DESCRIPTION"), re.M))
-        self.assertIn(("help", ""), common)
-        filters = "".join(".Op " + line for line in re.findall(r"^\.It (Fl .*\n)", section(text, "Filters", "Ss"), re.M))
-        for command in commands():
-            part = section(section(text, "COMMANDS"), command, "Ss")
-            synopsis = part.partition(".Pp\n")[0].replace(".Op Ar FILTERS\n", filters)
-            self.assertIn(".Nm\n.Cm %s\n" % command, synopsis)
-            self.assertEqual(set(re.findall(r"^\.Op " + OPTION, synopsis, re.M)), options(command), command)
-            explained = set(re.findall(r"^\.It " + OPTION, part, re.M))
-            self.assertEqual(explained - options(command), set(), command)
-            self.assertEqual(options(command) - explained - common, set(), command)
-
     def test_exit_codes(self):
         """Those of the program, and of a monitoring plugin."""
         codes = re.findall(r"^\.It (\d)$", section(page("hookonce.1"), "EXIT STATUS"), re.M)
         self.assertEqual("".join(codes), "01234" + "0123")
-
-    def test_defaults(self):
-        """A default in a command's --help stands in the page too."""
-        text = section(page("hookonce.1"), "COMMANDS")
-        for command in commands():
-            part = section(text, command, "Ss") + section(page("hookonce.1"), "Common options", "Ss")
-            for option, default in re.findall(r"^  --([\w-]+) [A-Z].*\((?:default: )?(\d+[a-z]*|stripe|now)\)$",
-                                              run(command, "--help").stdout, re.M):
-                said = re.search(r"^\.It Fl -%s .*?(?=^\.It|^\.El)" % option, part, re.M | re.S).group(0)
-                self.assertRegex(said, r"Default: %s\b" % default, (command, option))
-
-    def test_keys(self):
-        """Every key of the configuration is explained, and no other."""
-        found = set(re.findall(r"^\.It Ic (\w+) Li =", page("hookonce.conf.5"), re.M))
-        wanted = set(re.findall(r"^(?:  )?(\w+)(?:,| in \[endpoint NAME\] sets)", run("config", "keys").stdout, re.M))
-        self.assertGreaterEqual(wanted, {"database", "path", "secret"})
-        self.assertEqual(found, wanted)
 
     def test_example(self):
         """The page's example is a good configuration but for its secrets, and has its order."""

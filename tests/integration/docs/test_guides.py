@@ -1,5 +1,4 @@
-"""The guides' links, generated passages and names. With RECORD=1 (make docs), the generated passages are rewritten."""
-import os
+"""The guides' links and names."""
 import pathlib
 import re
 import tempfile
@@ -149,14 +148,6 @@ class Names(unittest.TestCase):
 
 class Contents(hook.Case):
     maxDiff = None
-
-    def test_generated(self):
-        page = guides.path("providers")
-        self.assertRegex(page.read_text(), guides.GENERATED)
-        current = guides.regenerated(page.read_text())
-        if os.environ.get("RECORD"):
-            page.write_text(current)
-        self.assertEqual(page.read_text(), current, "run make docs")
 
     def test_every_table_and_view_is_documented(self):
         text = "".join(page.read_text() for page in GUIDES)

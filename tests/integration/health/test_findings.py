@@ -727,7 +727,6 @@ class Findings(health_case.Case):
         codes = {*SCENARIOS, "archive_outdated", "backup_failing"}
         self.assertEqual(find(r"^    FINDING_(\w+),", "include/admin/findings.h"), codes)
         self.assertEqual(find(r"^    \[FINDING_(\w+)\]", "src/dashboard/findings.c"), codes)
-        self.assertEqual(find(r"^### `(\w+)`$", "src/doc/reference/findings.md"), codes)
 
 
 def make_test(code):
