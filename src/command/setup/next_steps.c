@@ -55,6 +55,9 @@ static void print_web_steps(const struct setup *s)
         print_command(SERVICE_RELOAD, s->server->unit);
     else
         printf("   reload %s\n", s->server->unit);
+    if (s->cgi && setup_modules_command(s) != NULL)
+        printf("   then reload %s once more, which starts a CGI module that is new\n",
+               s->server->unit);
 }
 
 static void print_unit_steps(const struct setup *s)
