@@ -348,7 +348,7 @@ class GoCardless(EveryProvider, Case):
         until = self.reconcile(code=1).partition("rate limited by the provider until ")[2][:20]
         self.assertAlmostEqual(event_apis.seconds(until), reset, delta=hook.PATIENCE)
 
-    def test_advised_by_status(self):
+    def test_advised_by_causes(self):
         self.db.sql("ALTER TABLE webhook_inbox ADD CONSTRAINT broken CHECK (false) NOT VALID")
         body, headers = self.api.delivery(self.api.add("failed", 60))
         hook.cgi(self.env, hook.variables(body, path="/hook", headers=headers), body)
