@@ -10,17 +10,6 @@
  */
 enum { LENGTH_MIN = 16 };
 
-bool conf_sink_shares_secret(const struct conf_sink *sink)
-{
-    return sink->conf != NULL && sink->forwarded != NULL && !sink->forwarded->has_tenants &&
-           sink->type == SINK_HTTP && sink->written.count == 0;
-}
-
-bool conf_sink_has_application_secret(const struct conf_sink *sink)
-{
-    return conf_sink_shares_secret(sink) && sink->conf->written_application.count > 0;
-}
-
 /* The libraries ignore the white space around their secret. */
 static bool add_secret(struct conf_reader *r, const struct conf_secret *written,
                        struct secrets *secrets)

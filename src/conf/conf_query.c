@@ -424,3 +424,14 @@ bool conf_has_sink(const struct conf *conf, enum conf_sink_type type)
     }
     return false;
 }
+
+bool conf_sink_shares_secret(const struct conf_sink *sink)
+{
+    return sink->conf != NULL && sink->forwarded != NULL && !sink->forwarded->has_tenants &&
+           sink->type == SINK_HTTP && sink->written.count == 0;
+}
+
+bool conf_sink_has_application_secret(const struct conf_sink *sink)
+{
+    return conf_sink_shares_secret(sink) && sink->conf->written_application.count > 0;
+}

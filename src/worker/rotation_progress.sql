@@ -1,14 +1,15 @@
 -- name: rotation_check
 -- Notes what the new receipts say about a rotation, and returns whether its old secrets are due to expire. $sinks names the
 -- forwards that it waits for, separated by spaces. Events that hookonce has signed itself prove nothing about the provider.
--- The periods overlap, because a receipt is committed some time after its received_at.
+-- The periods overlap, because a receipt is committed some time after its received_at. Two hours suffice for an hourly
+-- cron job, and bound the cost on a busy site.
 WITH known AS (
   SELECT * FROM hookonce_rotations WHERE endpoint = $endpoint AND rotation = $rotation
 ), recent AS (
   SELECT w.received_at, w.request -> 'rotation_new' = to_jsonb($rotation::integer) AS is_new,
          w.request -> 'rotation_old' = to_jsonb($rotation::integer) AS is_old
     FROM webhook_inbox AS w
-   WHERE w.received_at > coalesce((SELECT checked_at - interval '5 minutes' FROM known), now() - interval '1 day')
+   WHERE w.received_at > greatest((SELECT checked_at - interval '5 minutes' FROM known), now() - interval '2 hours')
      AND w.endpoint = $endpoint AND NOT w.test AND (SELECT verified_at FROM known) IS NULL
 )
 INSERT INTO hookonce_rotations AS r (endpoint, rotation, started_at, verified_at, old_used_at)

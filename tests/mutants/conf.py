@@ -35,7 +35,7 @@ MUTANTS = {
          ["providers/test_event_identity.py::EventIdentity::test_wise_retry_has_a_new_id_and_send_time"]),
     ),
     5: (
-        ("tenants' forwards use the application secret", [("src/conf/conf_application.c", "!sink->forwarded->has_tenants", "true")],
+        ("tenants' forwards use the application secret", [("src/conf/conf_query.c", "!sink->forwarded->has_tenants", "true")],
          ["sdk/test_application_secret.py::Signatures::test_tenants_and_forwards_with_a_secret_do_not_use_it"]),
         ("an expired secret stays valid", [("src/conf/rotation.c", "access(path, F_OK) == 0", "false")],
          ["forward/test_rotation.py::Expiry::test_an_endpoint_without_forwards"]),

@@ -72,7 +72,7 @@ class Manual(unittest.TestCase):
             got = run("config", "--config", f.name)
         self.assertEqual((got.returncode, got.stderr), (0, ""))
         for line in text.splitlines():
-            if line and not line.startswith("secret"):
+            if line and not line.startswith(("secret", "old_secret")):
                 self.assertIn(line + "\n", got.stdout)
 
     def test_responses(self):

@@ -39,7 +39,7 @@ class Configuration(unittest.TestCase):
     def test_another_provider(self):
         """The line about Stripe's ledger may stay."""
         with open(hook.ROOT + "/httpd-conf/packaging/tarball/home.conf") as f, tempfile.NamedTemporaryFile("w") as conf:
-            conf.write(f.read().replace("database =\n", "database = postgresql:///x\n").replace("secret =\n", "secret = a-secret-of-mine\n")
+            conf.write(f.read().replace("database =\n", "database = postgresql:///x\n").replace("\nsecret =\n", "\nsecret = a-secret-of-mine\n")
                        .replace("stripe\n", "github\n"))
             conf.flush()
             run = subprocess.run([hook.OPERATOR, "config", "--config", conf.name], env=hook.environment(), capture_output=True, text=True)

@@ -208,7 +208,7 @@ class Tasks(GuideCase):
         self.assertEqual(self.db.count("webhook_inbox", "payload ? 'data'"), 1)
 
     def test_rotate_a_secret_by_hand(self):
-        both = self.example("security", "Rotate without the command", 1).replace("NEW", "whsec_new").replace("OLD", "whsec_old")
+        both = self.example("security", "Rotate without the command", 0).replace("NEW", "whsec_new").replace("OLD", "whsec_old")
         self.write_conf(ENDPOINT, both, database=DATABASE)
         self.assertIn("secret=1", self.cgi(hook.paid("evt_1"), "whsec_new").log)
         self.env["SERVER_SOFTWARE"] = "Apache/2.4"  # which gets no routine lines

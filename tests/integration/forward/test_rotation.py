@@ -12,6 +12,7 @@ import threading
 import time
 
 import hook
+import releases
 from forward_case import STRIPE, Forward, event
 from marking_route import key_is_signed
 
@@ -225,6 +226,21 @@ class Expiry(Rotation):
         self.assertTrue(self.accepts(OLD))
         self.drain_queue()
         self.assertEqual((self.accepts(OLD), self.findings(A="", B="")), (False, []))
+
+    def test_the_previous_schema_receives_under_both_secrets(self):
+        old = releases.database(self, 50)
+        self.forward(database=old.url)
+        self.rotate()
+        self.assertEqual((self.accepts(OLD), self.accepts(NEW), old.count("outbox")), (True, True, 2))
+
+    def test_the_roles_of_roles_sql(self):
+        role = self.role()[1]
+        self.grant(role)
+        self.forward(database=self.db.url.replace("user=postgres", "user=" + role))
+        self.rotate()
+        self.post(OLD, NEW)
+        self.drain_queue()
+        self.assertFinding("ok", "rejects the new one")
 
     def test_a_spooled_delivery_counts(self):
         site = "spool = %s/spool" % self.dir, hook.ENDPOINT, "spool = on"
