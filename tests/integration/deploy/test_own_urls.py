@@ -110,7 +110,7 @@ class OwnUrls:
     def test_doctor_judges_the_logins_as_their_readers(self):
         """The dashboard runs as daemon here, so that its user differs from the web server's."""
         login = self.start(self.set_up())
-        self.web.run("chgrp daemon /etc/hookonce.conf /etc/hookonce.*.secret; chown daemon /etc/hookonce.users\n"
+        self.web.run("chgrp daemon /etc/hookonce.conf /etc/hookonce.*secret; chown daemon /etc/hookonce.users\n"
                      "spawn-fcgi -s /run/hookonce/new.sock -u daemon -U www-data -- $PWD/bin/hookonce-page.cgi; mv /run/hookonce/new.sock /run/hookonce/page.sock")
 
         def opens():
