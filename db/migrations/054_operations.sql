@@ -1,4 +1,4 @@
--- 054: what an operator's jobs need to remember.
+-- 054: attempts before a retry, the progress of rotations, the pauses of a restore, and the privilege to erase a customer.
 -- A site that has gone back to version 50 still has these objects, so each statement can be repeated.
 -- By hand: psql -1 -v ON_ERROR_STOP=1 -f 054_operations.sql -f 999_code.sql
 

@@ -44,7 +44,7 @@ SELECT concat(current_database(), ' ', encode(timestamptz_send(min(applied_at)),
 -- with: gate
 -- The same check for a role that sees no row of hookonce_versions, such as the purge role of
 -- db/roles.sql. It must change with DB_SCHEMA_OLDEST and DB_SCHEMA_OLDEST_RECEIVING. From version 52 on, there is park_reason
--- but no has_addresses. Version 53 has shared_since, and only the versions 50 and 51 have hookonce_exemptions.
+-- but no has_addresses. Version 54 has paused_by_restore, and only the versions 50 and 51 have hookonce_exemptions.
 -- It also asks for a function: a copy without functions has lost its keys and triggers too.
 SELECT current_database(), to_regclass('webhook_handlers')::oid,
        CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_proc ON pronamespace = relnamespace
@@ -54,6 +54,6 @@ SELECT current_database(), to_regclass('webhook_handlers')::oid,
                  AND (NOT EXISTS (SELECT FROM pg_attribute
                                    WHERE attrelid = to_regclass('hookonce_index') AND attname = 'has_addresses')
                       AND ($oldest = 50 OR EXISTS (SELECT FROM pg_attribute
-                                                    WHERE attrelid = to_regclass('hookonce_queue') AND attname = 'shared_since'))
+                                                    WHERE attrelid = to_regclass('hookonce_sinks') AND attname = 'paused_by_restore'))
                       OR $oldest = 50 AND to_regclass('hookonce_exemptions') IS NOT NULL)
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer
