@@ -143,7 +143,7 @@ class Names(unittest.TestCase):
     def test_the_stripe_endpoint_has_one_set_of_names(self):
         self.assertEqual(self.found(r"\[endpoint stripe\]|--endpoint stripe\b|hookonce\.stripe\.secret"), set())
         self.assertEqual({name for _, name in self.found(r"(?:hookonce setup [^`\n]*--database|sudo -u postgres psql[^`\n]* -d) (\w+)")},
-                         {"billing", "billing_new", "billing_old"})
+                         {"billing"})
 
 
 class Contents(hook.Case):
@@ -157,5 +157,5 @@ class Contents(hook.Case):
     def test_named_files_exist(self):
         files = [str(file) for directory in ("db", "httpd-conf", "include", "src", "tests") for file in (ROOT / directory).rglob("*")]
         named = {name for page in ALL_PAGES for name in re.findall(r"`([a-z][a-z0-9_/.-]*\.(?:c|h|py|sh|sql|conf|json|example))`", guides.prose(page))}
-        named.remove("src/inbox/handler_customer.c")  # the reader creates it
+        named -= {"src/inbox/handler_customer.c", "old.conf", "new.conf"}  # the reader creates them
         self.assertEqual([name for name in named if not any(file.endswith("/" + name) for file in files)], [])
