@@ -156,7 +156,7 @@ restore() {
     "$bin/pg_restore" --username=verifier --dbname=scratch --use-list=contents --exit-on-error --no-owner --no-acl --no-comments \
         --no-tablespaces --no-publications --no-subscriptions --no-security-labels dump ||
         fail "the newest dump does not restore as an ordinary role. If one of its objects needs a superuser, test it by hand," \
-            "with the commands that create billing_new in the guide restore.md"
+            "with the first step of \"Restore by hand\" in the guide restore.md"
 }
 
 # An application may have a webhook_inbox of its own, in another schema.

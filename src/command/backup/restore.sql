@@ -39,7 +39,7 @@ SELECT encode(timestamptz_send(pg_postmaster_start_time()), 'hex'), current_sett
     ORDER BY 1 LIMIT 5) AS first)
 
 -- name: restore_dump
--- Continues schema_objects.sql, and judges a dump by its $contents. Returns the owners that are not superusers, the other
+-- Continues schema_objects.sql, and evaluates a dump by its $contents. Returns the owners that are not superusers, the other
 -- tables, the inbox's schema, and whether it was made of the present database $name.
 -- An entry is "NUMBER; CATALOGUE OID KIND SCHEMA NAME OWNER", in which OWNER may be empty. A role's name may have spaces,
 -- so the line's end is also compared with every ordinary role.
@@ -62,7 +62,7 @@ SELECT (SELECT min(name) FROM owners WHERE name <> 'pg_database_owner' AND name 
        EXISTS (SELECT FROM entries, pg_database AS d WHERE datname = $name AND line ~ ('^[0-9]+; 1262 ' || d.oid || ' DATABASE '))
 
 -- name: restore_database
--- Continues schema_objects.sql, and judges the session's database likewise. Only the owners of relations matter, because
+-- Continues schema_objects.sql, and evaluates the session's database likewise. Only the owners of relations matter, because
 -- nothing else of this database is used. An extension's tables are not an application's.
 , relations AS (
   SELECT c.oid, c.relkind, c.relowner, n.nspname::text AS schema, c.relname::text AS name
