@@ -61,7 +61,8 @@ class RestoreSite(unittest.TestCase):
         self.succeed("pg_dump -Fc -d shop -f shop.dump")
         self.assertEqual(self.deliver("evt_2"), "processed")
         (self.dir / "new.conf").touch(0o600)
-        (self.dir / "new.conf").write_text("database = %s\n" % url("shop_new", "shop"))
+        (self.dir / "new.conf").write_text("database = %s\n[endpoint billing]\npath = /billing\nprovider = stripe\nsecret = %s\n"
+                                           % (url("shop_new", "shop"), hook.SECRET))
         return " &&\n".join(block.strip() for block in guides.blocks("restore", "Restore by hand")[:3])
 
     def assert_restored(self):
