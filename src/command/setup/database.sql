@@ -28,6 +28,12 @@ SELECT format('REVOKE hookonce FROM %I', $name::text)
   FROM pg_auth_members
  WHERE roleid = to_regrole('hookonce') AND member = to_regrole(quote_ident($name::text))
 
+-- name: continues_ledger
+-- Whether a ledger exists that a new Stripe endpoint may have written: the configuration has no other one, or the inbox
+-- has events of an endpoint with that name.
+SELECT (EXISTS (SELECT FROM invoices)
+        AND ($is_first OR EXISTS (SELECT FROM webhook_inbox WHERE provider = 'stripe' AND endpoint = $endpoint)))::integer
+
 -- name: sessions_of_role
 -- Counts the sessions in which hookonce's programs have this role.
 SELECT count(*) FROM pg_stat_activity WHERE usename = $name::name AND application_name LIKE 'hookonce%'

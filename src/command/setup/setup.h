@@ -51,6 +51,7 @@ struct setup {
     bool once;                            /* the application confirms forwards */
     const char *rule;                     /* the value for that key; NULL: none was given */
     bool drains;                          /* drain is to be added to the configuration */
+    bool keeps_ledger;                    /* the new endpoint continues an old ledger */
     const struct preset *provider;        /* NULL: none was asked for */
     const struct conf_endpoint *existing; /* to extend; NULL: the endpoint is new */
     const char *database; /* a connection string; NULL: as in the existing configuration */
@@ -171,11 +172,16 @@ enum status setup_warn_of_dump(struct db *db) MUST_CHECK;
 
 /* Fails if the input names another database or schema than conf, which may be NULL. */
 enum status setup_check_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
+
+/* What setup_database has decided from the database. */
+struct setup_inbox {
+    char schema[SETUP_SCHEMA_MAX]; /* from setup_choose_schema; "": none */
+    bool keeps_ledger;             /* as in struct setup */
+};
 /* Creates the tables and, for root on a local server, also the role, the database and the
- * privileges. Uses the database of conf, or of s if conf is NULL. chosen: from setup_choose_schema.
- */
+ * privileges. Uses the database of conf, or of s if conf is NULL. */
 enum status setup_database(const struct setup *s, const struct conf *conf,
-                           char chosen[SETUP_SCHEMA_MAX]) MUST_CHECK;
+                           struct setup_inbox *inbox) MUST_CHECK;
 
 /* After a change to plain CGI: tells the health check that the services have stopped for good. */
 enum status setup_retire_daemons(const struct setup *s, const struct conf *conf) MUST_CHECK;

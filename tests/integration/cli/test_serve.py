@@ -24,7 +24,7 @@ class Serve(ServeCase):
         secret = "a\"b' #c ;d $e"
         self.application.answer = lambda request: (500, {}, "kaputt ü".encode())
         self.start(*STRIPE, "--database", self.db.url, "--forward", self.application.url, "--secret", "env:MINE", MINE=secret)
-        self.says(0, "builtin_handlers = off", "config")
+        self.says(0, "builtin_handlers = on", "config")  # this database might have a ledger
         self.assertEqual([self.deliver("evt_1", secret), self.deliver("evt_1", secret), self.deliver("evt_2")], ["accepted", "duplicate", "signature_mismatch"])
         hook.http(self.port, b"{}", path="/x%22%20outcome=%E2%80%AEy")
         for line in ("accepted stripe a.b evt_1", "duplicate stripe a.b evt_1", "rejected stripe 400 signature_mismatch",
@@ -230,6 +230,7 @@ class Serve(ServeCase):
         os.chmod(self.user.home, 0o755)
         os.chmod(self.user.home + "/bin", 0o700)
         self.start(*STRIPE, "--forward", self.application.url)
+        self.says(0, "builtin_handlers = off", "config")
         self.says(0, "accepted", "trigger", "stripe", "invoice.paid")
         self.shown("delivered")
         for name in "postgres -D", "lighttpd", "hookonce.fcgi", "worker", "dispatch":

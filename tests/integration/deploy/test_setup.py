@@ -150,19 +150,33 @@ class Setup(hook.Case):
         self.deliver(PAYMENT, "accepted", path=PROVIDER, **self.installed)
         self.assertEqual(self.booked(), "0")
         self.setup("--provider", "github", "--secret", "env:SECRET", "--forward", "http://127.0.0.1:1/")
-        text = pathlib.Path(self.conf).read_text()
-        self.assertEqual([text.count(line) for line in ("builtin_handlers", "keep_messages = 30d\n", "keep_reviews = 90d\n")], [1, 1, 1])
+        self.assertEqual(pathlib.Path(self.conf).read_text().count("builtin_handlers"), 1)
+
+    def test_a_new_file_continues_the_database_s_ledger(self):
+        """The file was lost, or the database was restored on a new server. Nothing begins to expire either."""
+        conf = pathlib.Path(self.conf)
+
+        def has_ledger(name, *options):
+            self.setup("--secret", "env:SECRET", "--forward", "http://127.0.0.1:1/", "--endpoint", name, "--path", "/" + name, *options)
+            return "builtin_handlers" not in conf.read_text().partition("[endpoint %s]" % name)[2]
+
+        self.setup("--secret", "env:SECRET")
+        self.deliver(PAYMENT, "processed", path=PROVIDER, **self.installed)
+        conf.unlink()
+        has_ledger("code", "--provider", "github")
+        self.assertEqual([has_ledger(name) for name in ("renamed", "further", "stripe")], [True, False, True])
+        conf.unlink()
+        self.assertIn("the database's ledger; to stop it", self.setup("--secret", "env:SECRET", "--forward", "http://127.0.0.1:1/"))
+        self.deliver(hook.paid("evt_2", "in_other"), "accepted", path=PROVIDER, **self.installed)
+        self.assertEqual(self.booked(), "2")
+        self.assertNotIn("keep_", conf.read_text())
 
     def test_a_forward_does_not_stop_an_existing_ledger(self):
-        """Neither does the file get a retention that it did not have."""
         self.setup("--secret", "env:SECRET")
-        conf = pathlib.Path(self.conf)
-        conf.write_text(re.sub("keep_.*\n", "", conf.read_text()))
         for url in "http://127.0.0.1:1/", "http://127.0.0.1:1/other":
             self.setup("--forward", url)
         self.deliver(PAYMENT, "accepted", path=PROVIDER, **self.installed)
         self.assertEqual(self.booked(), "1")
-        self.assertNotIn("keep_", conf.read_text())
 
     def test_start_is_checked_first(self):
         self.assertIn("--start needs the configuration /etc/hookonce.conf", self.setup("--secret", "env:SECRET", "--start", code=2))

@@ -34,7 +34,7 @@ class Configuration(unittest.TestCase):
                 run = subprocess.run([hook.OPERATOR, "config", "--config", conf.name], env=hook.environment(), capture_output=True, text=True)
             self.assertIn(says, run.stderr)
             self.assertEqual(run.returncode == 0, says == "", run)
-        self.assertLessEqual({"builtin_handlers = off", "keep_messages = 30d", "keep_reviews = 90d"}, set(run.stdout.splitlines()))
+        self.assertLessEqual({"builtin_handlers = off", "keep_messages = forever", "keep_reviews = forever"}, set(run.stdout.splitlines()))
 
     def test_another_provider(self):
         """The line about Stripe's ledger may stay."""

@@ -159,7 +159,7 @@ class Tasks(GuideCase):
         self.write_conf(ENDPOINT, SECRET, database=DATABASE)
         self.assertShown("retention", "Data retention")
         self.write_conf(self.example("retention", "Change how long data is kept"), ENDPOINT, SECRET, database=DATABASE)
-        self.assertIn("dead-lettered", self.follow("retention", "Data retention"))
+        self.assertIn("reviews would be deleted", self.follow("retention", "Data retention"))
 
     def test_retry_a_forward_for_longer(self):
         self.write_conf(ENDPOINT, SECRET, "forward = http://127.0.0.1:3000/stripe\n" + self.example("retries", "Retry a forward for longer"), database=DATABASE)
