@@ -3,7 +3,8 @@
  *
  * A preset declares a field with lines of KEY = PLACES, or KEY = for TYPES use PLACES. A place is
  * body:PATH, and a type may end in *. The first line that applies to an event's type counts, and of
- * its places the first that has a value. A comment says where the places were checked. */
+ * its places the first that has a value. With "use off", those types lack the field. A comment says
+ * where the places were checked. */
 #ifndef HOOKONCE_CONF_PRESET_FIELDS_H
 #define HOOKONCE_CONF_PRESET_FIELDS_H
 
@@ -16,15 +17,17 @@ enum preset_field {
      * a receipt, a card or a delivery may be somebody else's. */
     PRESET_CUSTOMER_EMAIL,
     PRESET_OBJECT_ID, /* object_id: the id of what the event is about */
-    PRESET_AMOUNT,    /* amount: that object's amount; needs amount_unit */
-    PRESET_CURRENCY,  /* currency: its ISO 4217 code */
+    /* amount: that object's amount; needs amount_unit. Turn it off for a refund's event whose
+     * object is the payment, because its amount would be taken for that of the refund. */
+    PRESET_AMOUNT,
+    PRESET_CURRENCY, /* currency: its ISO 4217 code */
 };
 
 struct preset_field_rule {
     const char *provider;
     enum preset_field field;
     const char *types; /* separated by spaces; NULL: all */
-    const char *paths; /* without "body:", separated by spaces */
+    const char *paths; /* without "body:", separated by spaces; NULL: off */
 };
 
 /* The key amount_unit, whose value is one of these:

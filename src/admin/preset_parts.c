@@ -58,7 +58,10 @@ static void add_field(struct buf *sql, enum preset_field field)
         buf_text(sql, " WHEN ");
         add_type_condition(sql, rule->types);
         buf_text(sql, " THEN ");
-        add_first_value(sql, rule->paths);
+        if (rule->paths != NULL)
+            add_first_value(sql, rule->paths);
+        else
+            buf_text(sql, "NULL");
     }
     buf_text(sql, " END END");
 }

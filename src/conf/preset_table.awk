@@ -29,8 +29,10 @@ function add_field_rule(key, value,    at, types) {
         if ((types " ") !~ /^([A-Za-z0-9_.\/-]+\*? )+$/)
             fail(key " has an invalid event type")
     }
-    if ((value " ") !~ /^(body:[A-Za-z0-9_]+(\.[A-Za-z0-9_]+)* )+$/)
-        fail(key " must be body:PATH ..., or for TYPE ... use body:PATH ...")
+    if (value == "off" && types != "")
+        value = ""
+    else if ((value " ") !~ /^(body:[A-Za-z0-9_]+(\.[A-Za-z0-9_]+)* )+$/)
+        fail(key " must be body:PATH ..., or for TYPE ... use body:PATH ... or off")
     if (row[key] == "for all")
         fail(key " has a line after the one for all types")
     row[key] = types == "" ? "for all" : "for some"

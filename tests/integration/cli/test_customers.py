@@ -227,6 +227,16 @@ class Csv(Customers):
             "paddle": ("ctm_1", "txn_1", "500", "ISK"), "guest": ("", "'820982911946154508", "19.90", "GBP"), "yen": ("", "1", "", "JPY"),
             "redacted": ("", "", "", ""), "unknown": ("", "", "", "")})
 
+    def test_a_part_of_a_payment_is_not_shown_as_the_whole(self):
+        """Refunds of 5.00 and 15.00 have 500 and 2000 as amount_refunded, which must not add up to 25.00."""
+        self.stripe("refunded", "charge.refunded", amount=2000, amount_refunded=2000, currency="eur")
+        self.stripe("refund", "refund.created", amount=1500, currency="eur")
+        self.stripe("captured", "charge.captured", amount=2000, amount_captured=700, currency="eur")
+        self.stripe("received", "payment_intent.succeeded", amount=2000, amount_received=700, currency="eur")
+        self.event("midtrans", "midtrans", "partial_refund", {"gross_amount": "10000.00", "refund_amount": "1.00", "currency": "IDR"})
+        self.assertEqual({row["event_id"]: row["amount"] for row in self.rows()},
+                         {"refunded": "", "refund": "15.00", "captured": "7.00", "received": "7.00", "midtrans": ""})
+
     def test_each_preset_finds_the_amount_of_its_sample(self):
         declared = presets_with("amount")
         for provider in declared:
