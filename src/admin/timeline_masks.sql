@@ -53,4 +53,5 @@
                 request -> 'original' OFFSET 0) AS parts (masks, original))
 
 -- name: exported_request
-(SELECT :masked_request FROM (SELECT :forward_only_masks, request -> 'original' OFFSET 0) AS parts (masks, original))
+-- An export leaves the server, and the dashboard offers one, so it masks all that the event's page does.
+(SELECT :masked_request FROM (SELECT :credential_masks, request -> 'original' OFFSET 0) AS parts (masks, original))

@@ -29,7 +29,7 @@ class KeptToken(Forward):
         shown = self.cli("show", "--json", "4711")
         self.assertIn("ord_2", shown)
         self.assertIn("cannot use Bearer ***", shown)
-        for text in shown, self.db.one("SELECT receipt::text FROM seen"):
+        for text in shown, self.cli("export", "--payloads"), self.db.one("SELECT receipt::text FROM seen"):
             self.assertIn("Bearer ********", text)
             self.assertNotIn(first.rpartition(".")[2], text)
             self.assertNotIn(second.rpartition(".")[2], text)

@@ -72,6 +72,7 @@ class Listed(Program):
         self.db.sql("UPDATE webhook_inbox SET request = request #- '{original,masked}'")
         self.assertAnswer(self.cgi(event("evt_3"), headers=headers, QUERY_STRING=query), 200)
         self.assertIn("x-event-key: order.paid", self.hookonce("show", "evt_1").stdout)
+        self.assertNotIn("hidd", self.hookonce("export", "--payloads").stdout)
         for event_id in "evt_1", "evt_2", "evt_3":
             request = self.shown_request(event_id)
             self.assertNotIn("hidd", "".join(self.do(deed="payload", id=event_id).texts) + self.hookonce("show", event_id).stdout)
