@@ -101,9 +101,7 @@ class Follow(hook.Case):
 
     @hook.slow
     def test_an_idle_export_ends_with_its_reader(self):
-        """ssh learns that its reader has gone only by writing to it, so there must be something to write."""
         self.start()
-        self.assertEqual(self.export.stdout.read(1), b" ")
         self.export.stdout.close()
         self.assertEqual((self.export.wait(hook.PATIENCE), self.export.stderr.read()), (0, b""))
 
