@@ -53,6 +53,8 @@ enum status signer_shape(struct signer *signer, const char *provider) MUST_CHECK
 /* Warns about --id, --type and --time if the provider has no use for them. */
 void signer_warn_unused(const struct signer *signer, const struct command *c);
 void signer_release(struct signer *signer);
+/* Returns the URL of the serve that the command uses; NULL if it uses none. */
+const char *signer_served_url(void);
 /* Writes the target to url: given, or else the endpoint's URL, at base_url or on this machine. url
  * must live as long as the signer, because some providers sign the URL. Reports on stderr if there
  * is neither. */

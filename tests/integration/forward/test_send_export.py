@@ -126,6 +126,10 @@ class SendExport(Forward):
             self.assertEqual([request.body for request in self.send(good + bad + good, code=1, says=says)], [self.body] * 2)
         self.assertEqual(len(self.send(b"Welcome!\n" + good, code=1, says="line 1, was not sent")), 1)
 
+    def test_without_a_url_nothing_goes_to_a_configured_server(self):
+        self.write_conf("base_url = " + self.app.url, STRIPE)
+        self.assertEqual(self.send(self.export(), "--config", self.conf, env=self.env, code=2, says="goes only to hookonce serve"), [])
+
     def test_a_live_route_gets_the_real_key(self):
         [forward] = self.dispatch()
         [request] = self.send(self.export(), "--url", self.app.url + "/live", "--config", self.conf, env=self.env, says="may apply the event twice")
