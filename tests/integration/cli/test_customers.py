@@ -182,8 +182,8 @@ class Ledger(Customers):
         self.db.sql("DO $$ BEGIN EXECUTE 'REVOKE ALL ON invoices FROM ' || %s; END $$" % repr(hook.psql(url, "SELECT current_user")[0][0]))
         self.insert("invoices", id="in_1", customer_id="cus_1", status="paid")
         self.assertIn("invoices not counted", self.run_("erase", "cus_1", "--yes", url=url)[1])
-        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 54")
-        self.ok("migrate")
+        self.db.sql("DELETE FROM hookonce_versions WHERE version = 54")
+        hook.psql(self.db.url, hook.include("db/migrations/054_operations.sql"))  # migrate would only repair the record
         self.assertIn("1 erased\n0 remaining", self.ok("erase", "cus_1", "--yes", url=url))
 
     def test_a_booking_does_not_look_like_a_delivery(self):
