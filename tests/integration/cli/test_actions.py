@@ -157,4 +157,4 @@ class Options(ActionCase):
         self.assertEqual(text, self.cli("help", "review", "resolve")[0])
         self.assertNotIn("--json", text)
         script = self.cli("completion")[0] + 'COMP_WORDS=(hookonce review --config x resolve --); COMP_CWORD=5; _hookonce; echo "${COMPREPLY[@]}"'
-        self.assertEqual(subprocess.check_output(["bash", "-c", script], text=True), "--help --note --config --database\n")
+        self.assertEqual(subprocess.check_output(["bash", "-c", script], text=True), "--help --note --event --config --database\n")

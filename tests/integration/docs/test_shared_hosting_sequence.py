@@ -221,7 +221,7 @@ class SharedHosting(unittest.TestCase):
         self.dashboard, page = url.removesuffix("setup"), self.browse(url)
         self.assertNotIn("to do", page)
         form, = [form for form in re.findall("(?s)<form.*?</form>", page) if "Send test events" in form]
-        fields = ["--data-urlencode=%s=%s" % (name, html.unescape(value)) for name, value in re.findall(r'name="(\w+)" value="(.*?)"', form)]
+        fields = ["--data-urlencode=%s=%s" % (name, html.unescape(value)) for name, value in re.findall(r'name="(\w+)"[^>]* value="(.*?)"', form)]
         result = self.browse(self.dashboard + "do", "-H", "Origin: https://example.org", *(part for field in fields for part in field.split("=", 1)))
         self.assertIn("a forged signature", result)
         self.assertNotIn("failed", re.sub("(?s)<style.*?</style>|<.*?>", " ", result).lower())

@@ -155,7 +155,9 @@ class Receiving(releases.SideBySide):
         self.assertAnswer(hook.cgi(self.env, *request, program=self.programs.responder), 200, "duplicate")
         self.assertEqual(self.call("dispatch", "--drain").returncode, 0)
         self.assertEqual([event_id(forward) for forward in app.requests], ["evt_back"])
-        self.assertEqual([row["event_id"] for row in self.json("find", "in_back")], ["evt_back"])
+        run = self.call("find", "in_back", "--json")  # it first indexes the receipts, and reports its progress if that takes a while
+        self.assertEqual((run.returncode, re.sub(r"(?m)^hookonce: indexing receipts, \d+ % done\n", "", run.stderr)), (0, ""))
+        self.assertEqual([row["event_id"] for row in json.loads(run.stdout)], ["evt_back"])
         self.assertNotIn("schema_", self.call("status", "--check").stdout)
 
         self.migrate()
