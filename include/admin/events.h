@@ -65,7 +65,7 @@ struct events_change {
         const char *pending_ids;      /* an array of those that are named to be moved; NULL: none */
         int64_t replays; /* delivered forwards; a replay removes their mark and changes their key */
         int64_t superseded; /* finished ones that are left out, because of latest = on */
-        int64_t skipped;    /* left out by a replay, because it does not name their events */
+        int64_t skipped;    /* left out by a replay, because nobody has typed their events' ids */
         /* Private. */
         const struct conf *conf;
         struct db_rows *rows, *filtered;
@@ -80,6 +80,8 @@ struct events_change {
  * in conf; where conf is NULL or lacks the endpoint, the decision made on arrival stands. */
 enum status events_select(struct db *db, const struct conf *conf,
                           struct events_change *change) MUST_CHECK;
+/* Returns the keys of the selected events whose receipts are to be changed. */
+const char *events_receipt_keys(const struct events_change *change);
 /* Changes those of the selected events that still qualify, and resolves their reviews. */
 enum status events_apply(struct db *db, const struct events_change *change, struct actor *actor,
                          int64_t *changed) MUST_CHECK;

@@ -96,6 +96,15 @@ SELECT source_event_id, blocker
 -- The provider, the endpoint and the event id in given.key, which is an :event_key.
 (split_part(given.key, ' ', 1), split_part(given.key, ' ', 2), substring(given.key FROM '^[^ ]* [^ ]* (.*)'))
 
+-- name: description_skipped
+-- Counts the skipped ones among the forwards $ids, and among the receipts $keys.
+SELECT (SELECT count(*) FROM unnest($ids::bigint[]) AS chosen (message),
+               LATERAL (SELECT FROM hookonce_forwards WHERE id = message AND state = 'ignored' OFFSET 0) AS forward),
+       (SELECT count(*) FROM unnest($keys::text[]) AS given (key),
+               LATERAL (SELECT FROM webhook_inbox
+                         WHERE (provider, endpoint, event_id) = :description_given_key AND processed_at IS NOT NULL AND :receipt_skipped
+                        OFFSET 0) AS receipt)
+
 -- name: description_event_states
 -- Counts the events $keys by state. A failed request has no receipt.
 SELECT coalesce(e.state, 'not stored'), count(*)

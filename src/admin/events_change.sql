@@ -23,11 +23,12 @@
 -- with: change
 -- A part: the action applies to this row of webhook_inbox. With $forward, no receipt qualifies. Otherwise failed
 -- ones always do, and $extra_kind names a further kind:
---   'finished'  processed or ignored receipts that still have their payload; skipped ones only if named by id
+--   'finished'  processed or ignored receipts that still have their payload; skipped ones only if named by id, and for a replay
+--               only if an operator has typed or chosen that id ($overrules)
 --   'held'      receipts that a pause holds
 (:action_scope AND $forward IS NULL
  AND ($states::text IS NULL OR :receipt_state = ANY (string_to_array($states, ' '))
-      OR $extra_kind = 'finished' AND $ids IS NOT NULL AND processed_at IS NOT NULL AND :receipt_skipped
+      OR $extra_kind = 'finished' AND $overrules AND processed_at IS NOT NULL AND :receipt_skipped
       -- As in a list, the receipt may have the cause while a forward gives the event its state.
       OR $cause::text IS NOT NULL AND :receipt_failed
          AND (SELECT e.state FROM (SELECT :receipt_columns) AS w, LATERAL :event_of_receipt AS e) = ANY (string_to_array($states, ' ')))
@@ -41,7 +42,8 @@
 
 -- name: receipt_origin
 -- A part: a list of all the values that an endpoint's livemode and account filters depend on.
-endpoint, livemode, account, jsonb_build_object('context', payload -> 'context'), :receipt_filtered, :receipt_only_forwarded
+endpoint, livemode, account, jsonb_build_object('context', payload -> 'context'), :receipt_filtered, :receipt_only_forwarded,
+:receipt_skipped
 
 -- name: events_origins
 -- with: change
@@ -49,7 +51,7 @@ endpoint, livemode, account, jsonb_build_object('context', payload -> 'context')
 -- a key for it, and the number of receipts.
 SELECT :receipt_origin, md5(ROW(:receipt_origin)::text), count(*)
   FROM webhook_inbox WHERE :receipt_qualifies
- GROUP BY 1, 2, 3, 4, 5, 6, 7
+ GROUP BY 1, 2, 3, 4, 5, 6, 7, 8
 
 -- name: events_select
 -- with: change_selection
@@ -62,10 +64,13 @@ SELECT :event_key, event_id FROM webhook_inbox
 -- name: events_select_to_skip
 -- with: change_selection
 -- A skip also covers failed requests. These have no receipt, so they match no filter that needs one.
--- An event without a handler has an ignored receipt, whatever its forwards have made of the event.
+-- An event without a handler has an ignored receipt, whatever its forwards have made of the event. If one of them has delivered it,
+-- the event was wanted, although it is listed as ignored once another is skipped.
 :events_select
    AND CASE WHEN $states = 'ignored'
-            THEN (SELECT e.state = 'ignored' FROM (SELECT :receipt_columns) AS w, LATERAL :event_of_receipt AS e)
+            THEN (SELECT true FROM hookonce_forwards AS f
+                   WHERE (f.provider, f.endpoint, f.event_id) = (webhook_inbox.provider, webhook_inbox.endpoint, webhook_inbox.event_id)
+                     AND f.state <> 'ignored' LIMIT 1) IS NULL
             ELSE true END
 UNION ALL
 SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_failures AS f) AS failures

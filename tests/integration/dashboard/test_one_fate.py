@@ -162,10 +162,44 @@ class Actions(Case):
 
     def test_a_replay_sends_the_skipped_forward(self):
         self.skip_the_route()
-        self.assertIn("1 excluded: skipped forwards", self.cli("retry", "--processed", "--dry-run")[1])
+        self.assertIn("1 excluded: skipped or superseded forwards", self.cli("retry", "--processed", "--dry-run")[1])
         page = self.do(yes="1", note="x", **self.buttons("event?id=evt_1")["Replay event"])
         self.assertIn("replayed by anna: x", page.texts)
         self.assertEqual(self.dispatch(), [("evt_1", "/app"), ("evt_1", "/crm")])
+
+    def test_a_replay_warns_before_it_runs_a_skipped_part(self):
+        self.db.sql(HANDLER)
+        self.receive("evt_1", "order.broken", refused="/app")
+        self.dispatch()
+        self.skip("evt_1")
+        question = self.do(409, note="x", **self.buttons("event?id=evt_1")["Replay event"])
+        for text in " ".join(question.notices), self.cli("replay", "evt_1", "--dry-run")[1]:
+            self.assertIn("sends 1 skipped forward after all", text)
+            self.assertIn("runs 1 skipped handler after all", text)
+
+    def test_piped_ids_undo_no_skip(self):
+        self.db.sql(HANDLER)
+        self.receive("evt_1", "order.broken", refused="/app")
+        self.dispatch()
+        self.skip("evt_1")
+        self.assertIn("1 excluded: skipped or superseded forwards", self.cli("replay", "-", "--yes", stdin=b"evt_1\n")[1])
+        self.assertEqual(self.db.one("SELECT last_error FROM webhook_inbox WHERE processed_at IS NOT NULL"), "given up: by phone")
+        self.assertEqual(self.dispatch(), [("evt_1", "/crm")])
+
+    def test_a_replay_books_no_skipped_event_of_the_wrong_mode(self):
+        self.write_conf(hook.ENDPOINT, "builtin_handlers = on", "livemode = true")
+        event = {**json.loads(hook.paid("evt_1", "in_1")), "livemode": False}
+        self.assertAnswer(self.cgi(json.dumps(event).encode()), 200)
+        self.skip("--state", "ignored")
+        self.assertIn("1 excluded by the endpoint's livemode", self.cli("replay", "evt_1", "--yes", code=1)[1])
+        self.drain_queue()
+        self.assertEqual(self.db.count("ledger_entries"), 0)
+
+    def test_skipping_the_ignored_events_spares_one_that_a_forward_has_delivered(self):
+        self.skip_the_route()
+        self.assertEqual([e["event_id"] for e in self.rows("list", "--state", "ignored")], ["evt_1"])
+        self.assertIn("nothing to skip", self.skip("--state", "ignored")[0])
+        self.assertEqual(self.db.count("webhook_inbox", "last_error IS NULL"), 1)
 
     def test_a_replay_does_not_hide_that_it_sends_nothing(self):
         self.write_conf("page_operators = anna", hook.ENDPOINT, "builtin_handlers = on", "forward = %s/app" % self.app.url, "order = all", "latest = on")
