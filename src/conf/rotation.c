@@ -104,13 +104,14 @@ void conf_read_rotation(struct conf_reader *r, struct conf_endpoint *e, bool has
 {
     if (e->rotation.written.count == 0)
         return;
-    if (e->written.count != 1)
-        conf_key_error(r, "old_secret", e->rotation.written.of[0].line,
-                       "old_secret needs exactly one line with secret, which is the new one");
-    else if (has_secrets)
+    if (has_secrets)
         read_old_secrets(r, e);
     else
         read_state_only(r, e);
+    /* An expired line has no effect, so it allows a second secret. */
+    if (e->written.count == 0 || (e->written.count > 1 && e->rotation.state == ROTATION_OPEN))
+        conf_key_error(r, "old_secret", e->rotation.written.of[0].line,
+                       "old_secret needs exactly one line with secret, which is the new one");
 }
 
 bool rotation_any_open(const struct conf *conf)

@@ -7,13 +7,18 @@
 #include "cli/cmd.h"
 #include "cli/names.h"
 #include "cli/prompt.h"
+#include "common/fd.h"
 #include "conf/paste_error.h"
 #include "conf/placeholder.h"
 #include "provider/credential.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 enum { SECRET, REVOKE };
@@ -50,11 +55,22 @@ static bool only_revokes(const struct command *c)
     return c->value[REVOKE] != NULL && c->value[SECRET] == NULL;
 }
 
-/* Another endpoint that reads the same file would lose its secret without a transition. */
-static enum status check_endpoint(const struct rotate *r, const struct conf *conf)
+/* Another endpoint that reads the same file would lose its secret without a transition. A variable
+ * comes first, because it is an error of the endpoint if only the services have it. */
+static enum status check_endpoint(const struct command *c, const struct rotate *r)
 {
+    const struct conf *conf = c->conf;
     const struct conf_endpoint *e = r->endpoint;
+    const char *variable = e->written.count == 1 ? conf_env_of(e->written.of[0].text) : NULL;
 
+    if (variable != NULL && !only_revokes(c))
+        return cmd_fail(
+            ST_REFUSED,
+            "endpoint %s reads its secret from the variable %s: put the new secret "
+            "there, and give the old one as old_secret, or in a container as HOOKONCE_OLD_SECRET",
+            e->name, variable);
+    if (e->wrong != NULL)
+        return cmd_fail(ST_CONF, "%s", e->wrong);
     if (e->has_tenants)
         return cmd_fail(ST_USAGE,
                         "endpoint %s has a secret for each tenant: put the new and the old one "
@@ -171,29 +187,25 @@ static enum status save_current_secret(struct rotate *r, const char *model)
 }
 
 /* The endpoint never has the new secret without the old one. So if it reads setup's file, the
- * configuration changes first, and otherwise the file. */
+ * configuration changes first, and otherwise the file. Both secrets get the readers of the file
+ * that has the present one, because those include the responder. */
 static enum status replace_secret(struct rotate *r)
 {
     const struct setup *s = &r->setup;
     const bool reads_file = conf_reads_secret(r->endpoint, r->path);
-    const char *variable = conf_env_of(r->endpoint->written.of[0].text);
+    const char *file = conf_file_of(r->endpoint->written.of[0].text);
     char target[PATH_MAX];
+    const char *model = reads_file || file == NULL ? target : file;
 
-    if (variable != NULL)
-        return cmd_fail(
-            ST_REFUSED,
-            "endpoint %s reads its secret from the variable %s: put the new secret "
-            "there, and give the old one as old_secret, or in a container as HOOKONCE_OLD_SECRET",
-            s->name, variable);
     if (!r->revokes && r->endpoint->policy.secrets.count == SECRETS_MAX)
         return cmd_fail(ST_REFUSED, "endpoint %s has too many old secrets: add --revoke", s->name);
     TRY(setup_follow_link(r->path, target));
     if (!reads_file && access(target, F_OK) == 0)
         TRY(setup_keep_old_secret(s, target));
-    TRY(save_current_secret(r, target));
+    TRY(save_current_secret(r, model));
     if (reads_file)
         TRY(write_conf(r, true));
-    TRY(setup_write_secret(s, target, target, &s->secret));
+    TRY(setup_write_secret(s, target, model, &s->secret));
     return reads_file ? ST_OK : write_conf(r, true);
 }
 
@@ -227,13 +239,50 @@ static enum status revoke_old_secrets(const struct rotate *r)
     return ST_OK;
 }
 
+/* Lines are replaced by their numbers, so nothing may have changed since they were read, which was
+ * before the prompt. The lock is on the directory, because the files are replaced. */
+static enum status lock_files(const struct command *c, const struct rotate *r, int *lock)
+{
+    char directory[PATH_MAX];
+
+    snprintf(directory, sizeof(directory), "%s", r->setup.conf);
+    *lock = open(dirname(directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (*lock >= 0 && flock(*lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        return cmd_fail(ST_REFUSED, "nothing was changed, because another rotation is being "
+                                    "written: run the command again");
+    if (conf_changed(c->conf))
+        return cmd_fail(ST_REFUSED,
+                        "nothing was changed, because %s or one of its secrets has been modified "
+                        "meanwhile: run the command again",
+                        c->conf->source);
+    return ST_OK;
+}
+
+/* A running program ignores a configuration that has gained an error, even in another section. */
+static void warn_of_error(const struct command *c)
+{
+    const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
+    char error[CONF_ERROR_MAX];
+    SCOPED(conf) *conf = NULL;
+    const char *wrong =
+        conf_load(c->conf->source, &lookup, &conf, error) == ST_OK ? conf_error_at(conf, 0) : error;
+
+    if (wrong != NULL)
+        cmd_warn("a running program that finds this error keeps the previous secrets until it is "
+                 "corrected: %s",
+                 wrong);
+}
+
 static enum status rotate_endpoint(const struct command *c, struct rotate *r)
 {
+    SCOPED_FD lock = -1;
     bool is_current = false;
 
+    if (!only_revokes(c))
+        TRY(read_secret(c->value[SECRET], r->endpoint, &r->setup.secret));
+    TRY(lock_files(c, r, &lock));
     if (only_revokes(c))
         return revoke_old_secrets(r);
-    TRY(read_secret(c->value[SECRET], r->endpoint, &r->setup.secret));
     TRY(check_secret(r, &is_current));
     if (is_current && r->revokes && r->endpoint->rotation.written.count > 0)
         return revoke_old_secrets(r);
@@ -263,14 +312,12 @@ static enum status choose_endpoint(struct command *c, char real[PATH_MAX], struc
     r->endpoint = conf_endpoint(c->conf, c->args[0]);
     if (r->endpoint == NULL)
         return names_fail(ST_USAGE, NAMES_ENDPOINT, c->conf, c->args[0]);
-    if (r->endpoint->wrong != NULL)
-        return cmd_fail(ST_CONF, "%s", r->endpoint->wrong);
     r->setup.conf = real;
     r->setup.name = r->endpoint->name;
     r->setup.root = geteuid() == 0;
     r->setup.user = r->setup.root && user_of_file(real, user) ? user : user_name(user);
     setup_secret_path(&r->setup, r->path);
-    return check_endpoint(r, c->conf);
+    return check_endpoint(c, r);
 }
 
 static enum status rotate_run(struct command *c)
@@ -284,6 +331,8 @@ static enum status rotate_run(struct command *c)
     buf_init_secret(&r.setup.secret, INT32_MAX);
     status = rotate_endpoint(c, &r);
     buf_wipe(&r.setup.secret);
+    if (status == ST_OK)
+        warn_of_error(c);
     return status;
 }
 

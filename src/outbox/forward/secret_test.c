@@ -57,12 +57,14 @@ static void store(struct db *db, const struct attempt *a, bool accepted)
                 db_error(db));
 }
 
+/* A confirmation alone proves nothing: a middleware commits its mark after any 2xx, also after the
+ * one with which the route behind it rejects a signature. */
 void secret_test_end(struct db *db, struct attempt *a)
 {
     if (!a->tests_secret || !a->sent)
         return;
     a->tests_secret = false;
-    if (attempt_is_delivered(a)) {
+    if (attempt_is_delivered(a) && a->result.delivered) {
         store(db, a, true);
         rotation_advance(db, a->sink->conf);
     } else if (is_rejected(a)) {

@@ -1,5 +1,6 @@
 """hookonce rotate and the key old_secret: the old secret expires once the new one is proven, and no event pays for the proof."""
 import collections
+import fcntl
 import hashlib
 import hmac
 import itertools
@@ -194,6 +195,20 @@ class Expiry(Rotation):
         self.rotate(NEW)
         self.assertTrue(self.accepts(OLD), "a secret can be rotated a second time")
 
+    def test_an_expired_line_allows_a_second_secret(self):
+        self.write_conf(hook.ENDPOINT)
+        self.rotate()
+        conf = pathlib.Path(self.conf)
+        rotated = conf.read_text()
+        with_second = rotated.replace("old_secret =", "secret = whsec_second\nold_secret =")
+        conf.write_text(with_second)
+        self.assertIn("exactly one line", self.hookonce("config", code=None).stderr)
+        conf.write_text(rotated)
+        self.post(NEW)
+        self.drain_queue()
+        conf.write_text(with_second)
+        self.assertEqual([self.accepts(secret) for secret in (OLD, NEW, "whsec_second")], [False, True, True])
+
     def test_a_mark_that_cannot_be_written(self):
         self.write_conf(hook.ENDPOINT)
         self.rotate()
@@ -290,6 +305,22 @@ class RejectedTests(Rotation):
         self.drain_queue()
         self.assertCostsOneRequest()
 
+    def test_a_confirmed_rejection_is_no_acceptance(self):
+        """A middleware confirms the 204 with which the route behind it rejects the signature."""
+        self.app.answer = lambda request: (204, {"Hookonce-Applied": request.headers["Hookonce-Key"]}, b"")
+        self.start("success_codes = 200")
+        self.post(OLD, NEW)
+        self.drain_queue()
+        self.assertEqual((len(self.app.requests), self.accepts(OLD)), (1, True))
+
+    @hook.long
+    def test_related_events_keep_their_order(self):
+        self.start()
+        for secrets in 3 * [(OLD,)] + 3 * [(OLD, NEW)]:
+            self.post(*secrets, data={"object": {"id": "in_1", "customer": "cus_1"}})
+        self.drain_queue()
+        self.assertEqual((len(self.app.requests), self.applied), (7, [("/app", "evt_%d" % n) for n in range(1, 7)]))
+
     def test_a_single_attempt_is_never_a_test(self):
         self.start("max_attempts = 1")
         self.post(OLD, NEW)
@@ -339,12 +370,52 @@ class Command(Rotation):
         self.rotate()
         self.assertEqual((self.accepts(OLD), self.accepts(NEW)), (True, True))
 
+    def test_an_edit_while_the_secret_is_entered(self):
+        conf = pathlib.Path(self.write_conf(hook.ENDPOINT))
+        edited = "# a new line\n" + conf.read_text()
+        os.mkfifo(self.dir / "typed")
+        rotate = subprocess.Popen([hook.OPERATOR, "rotate", "billing", "--secret", "file:%s/typed" % self.dir], env=self.env,
+                                  stderr=subprocess.PIPE, text=True)
+        with open(self.dir / "typed", "w") as typed:  # opens when rotate has read the configuration
+            conf.write_text(edited)
+            typed.write(NEW)
+        self.assertIn("modified meanwhile", rotate.communicate()[1])
+        self.assertEqual((rotate.returncode != 0, conf.read_text()), (True, edited))
+        self.assertEqual(sorted(os.listdir(self.dir)), ["site.conf", "typed"])
+
+    def test_a_second_command_does_not_write_beside_the_first(self):
+        self.write_conf(hook.ENDPOINT)
+        lock = os.open(self.dir, os.O_RDONLY)
+        self.addCleanup(os.close, lock)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        self.assertIn("another rotation", self.rotate(code=None).stderr)
+        self.assertEqual(os.listdir(self.dir), ["site.conf"])
+
+    def test_the_readers_and_the_comments_stay(self):
+        own = self.dir / "own"
+        own.write_text(OLD)
+        own.chmod(0o640)
+        conf = pathlib.Path(self.write_conf(hook.ENDPOINT.replace(OLD, "file:%s\n# ours" % own)))
+        conf.chmod(0o644)
+        self.assertEqual(self.rotate().stderr, "")
+        self.assertEqual({path.name: path.stat().st_mode & 0o777 for path in self.dir.iterdir()},
+                         {"site.conf": 0o644, "own": 0o640, "site.billing.secret": 0o640, "site.billing.old-1.secret": 0o640})
+        self.assertIn("\n# ours", conf.read_text())
+
+    def test_an_error_elsewhere_delays_a_revocation(self):
+        self.write_conf(hook.ENDPOINT)
+        self.rotate()
+        with open(self.conf, "a") as conf:
+            conf.write("\n[endpoint other]\npath = /other\nprovider = stripe\nsecret = file:%s/missing\n" % self.dir)
+        self.assertRegex(self.hookonce("rotate", "billing", "--revoke").stderr, "keeps the previous secrets .*/missing")
+
     def test_bad_input_changes_nothing(self):
         section = "[endpoint billing]\nprovider = stripe\nforward = off\npath = "
         for conf, secret, words in ((hook.ENDPOINT, "", "is empty"), (hook.ENDPOINT, NEW + NEW, "same text twice"),
                                     (hook.ENDPOINT, "whsec_...", "is truncated"),
                                     (hook.ENDPOINT + "\nsecret = whsec_second", NEW, "no single secret"),
                                     (section + "/a\nsecret = env:GIVEN_TOO", NEW, "from the variable GIVEN_TOO"),
+                                    (section + "/a\nsecret = env:NOT_SET", NEW, "from the variable NOT_SET"),
                                     (section + "/{tenant}\nsecret = file:%s/{tenant}" % self.dir, NEW, "for each tenant")):
             before = pathlib.Path(self.write_conf(conf)).read_text()
             run = self.rotate(secret, code=None, GIVEN_TOO=OLD)
