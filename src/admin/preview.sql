@@ -2,10 +2,11 @@
 
 -- name: preview_stored
 -- with: filters
--- The receipts of the event $ids at the endpoint, or at any if $endpoint is null.
+-- The receipts of the event $ids at the endpoint, or at any if $endpoint is null. An event whose handler has succeeded
+-- is previewed as a replay, even if a skipped forward makes it ignored.
 SELECT provider, endpoint, event_id, event_type, payload, processed_at IS NULL AS unprocessed,
        request -> 'builtin_handlers' IS NULL AS built_in,
-       (SELECT state = 'ignored' FROM :event_of_receipt AS e) AS ignored
+       outcome = 'ignored' AND (SELECT state = 'ignored' FROM :event_of_receipt AS e) AS ignored
   FROM webhook_inbox AS w
  WHERE :event_scope AND event_id = $ids
 

@@ -201,6 +201,13 @@ class Actions(Case):
         self.assertIn("nothing to skip", self.skip("--state", "ignored")[0])
         self.assertEqual(self.db.count("webhook_inbox", "last_error IS NULL"), 1)
 
+    def test_a_skipped_forward_does_not_keep_the_handler_from_a_preview(self):
+        self.refused.add(("evt_1", "/app"))
+        self.assertAnswer(self.cgi(hook.paid("evt_1", "in_1")), 200)
+        self.dispatch()
+        self.skip("evt_1")
+        self.assertEqual(self.rows("preview", "evt_1")["outcome"], "processed")
+
     def test_a_replay_does_not_hide_that_it_sends_nothing(self):
         self.write_conf("page_operators = anna", hook.ENDPOINT, "builtin_handlers = on", "forward = %s/app" % self.app.url, "order = all", "latest = on")
         for n in 1, 2:
