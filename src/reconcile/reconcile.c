@@ -14,7 +14,7 @@ static const struct reconcile_provider providers[] = {
     {"stripe", "https://api.stripe.com", .rate_limit_wait = 1, .listed_days = 30,
      .run = reconcile_stripe, .id_member = "id"},
     {"github", NULL, .rate_limit_wait = 60, .listed_days = 3, .lists_one_hook = true,
-     .run = reconcile_github, .id_header = "x-github-delivery"},
+     .redelivers = true, .run = reconcile_github, .id_header = "x-github-delivery"},
     {"paddle", "https://api.paddle.com", .rate_limit_wait = 60, .listed_days = 90,
      .run = reconcile_list, .id_member = "event_id", .list = &list_paddle,
      .sandbox = "https://sandbox-api.paddle.com", .live_key = "pdl_live_",

@@ -13,6 +13,7 @@ struct reconcile_provider {
     int rate_limit_wait; /* seconds of the first backoff at a rate limit without Retry-After */
     int listed_days;     /* how far back the provider lists events */
     bool lists_one_hook; /* the list has one webhook's deliveries, not the account's events */
+    bool redelivers;     /* a run only asks for an event, which arrives later or never */
     enum status (*run)(struct reconcile *r);
     const char *id_member, *id_header; /* where a receipt has the provider's id; one is NULL */
 

@@ -60,7 +60,13 @@ UPDATE webhook_reviews
 
 -- name: reconcile_clear_restore
 -- with: reconciled
--- Resolves the endpoint's review of a restore (outbox/queue/restore.sql), if the run between $from and $until covers its period.
-UPDATE webhook_reviews SET resolved_at = now(), note = $note
- WHERE (provider, endpoint, reason) = ($provider, $endpoint, 'restore_gap') AND resolved_at IS NULL
-   AND to_timestamp($from) <= (detail ->> 'from')::timestamptz AND to_timestamp($until) >= (detail ->> 'until')::timestamptz
+-- Returns the endpoint's open review of a restore (outbox/queue/restore.sql), if the run between $from and $until covers
+-- its period. Resolves it, unless the run $awaits_events that it has asked for.
+WITH covered AS (
+  SELECT id FROM webhook_reviews
+   WHERE (provider, endpoint, reason) = ($provider, $endpoint, 'restore_gap') AND resolved_at IS NULL
+     AND to_timestamp($from) <= (detail ->> 'from')::timestamptz AND to_timestamp($until) >= (detail ->> 'until')::timestamptz
+), resolved AS (
+  UPDATE webhook_reviews SET resolved_at = now(), note = $note WHERE id IN (TABLE covered) AND NOT $awaits_events
+)
+TABLE covered

@@ -1562,6 +1562,16 @@ class GitHub(Case):
         self.assertEqual(self.numbers(), [6, 9])
         self.assertGreaterEqual(self.times[1] - self.times[0], 1)
 
+    def test_a_restores_review_waits_for_the_redeliveries(self):
+        self.start([[self.delivery(1, "lost")]])
+        self.had("push", 3600, provider="github")
+        self.hookonce("migrate", "--restored", "--config", self.conf)
+        self.assertIn("the restore's review stays open", self.run_("--all", "--since", "3h")[1])
+        self.assertEqual((self.numbers(), self.db.count("webhook_reviews", "reason = 'restore_gap' AND resolved_at IS NULL")), ([1], 1))
+        self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload) VALUES ('github', 'billing', 'lost', 'push', '{}')")
+        self.assertNotIn("stays open", self.run_("--all", "--since", "3h")[1])
+        self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), 0)
+
     def test_an_id_of_the_users(self):
         """A stored delivery is known by its header, and its duplicate by the delivery's details."""
         commits = {1: "c1", 2: "c1", 3: "c2"}
