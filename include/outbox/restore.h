@@ -12,7 +12,7 @@
     "the database was restored, moved or failed over: message ids and fencing tokens now "         \
     "continue at higher values"
 
-#define RESTORE_ENDPOINTS_MAX (CONF_ENDPOINTS_MAX * 2 * (CONF_NAME_MAX + 1) + 1)
+#define RESTORE_ENDPOINTS_MAX (CONF_ENDPOINTS_MAX * 3 * (CONF_NAME_MAX + 1) + 1)
 #define RESTORE_SINKS_MAX     (CONF_SINKS_MAX * (CONF_NAME_MAX + 1) + 1)
 
 /* What is known about a copy of a database. */

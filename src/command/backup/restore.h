@@ -14,13 +14,19 @@
 #include "postgres/db_place.h"
 
 /* How the events of an endpoint can be fetched again. */
-enum recovery { RECOVERY_NONE, RECOVERY_NEEDS_KEY, RECOVERY_RECONCILE };
+enum recovery {
+    RECOVERY_NONE,
+    RECOVERY_NEEDS_KEY,
+    RECOVERY_RECONCILE,
+    RECOVERY_UNSAFE /* a front has passed some of them to the route */
+};
 
 /* What the configuration's user has found out. */
 struct restore_site {
     struct db_place place;         /* with the user and the database filled in */
     char schema[BACKUP_NAME_MAX];  /* "": the configuration names none */
     char started[BACKUP_NAME_MAX]; /* identifies the server; "": the login has failed */
+    int64_t keep_receipts;         /* in seconds */
     char endpoints[RESTORE_ENDPOINTS_MAX], sinks[RESTORE_SINKS_MAX];
     struct {
         char name[CONF_NAME_MAX + 1]; /* "" after the last */
@@ -82,7 +88,8 @@ enum status restore_open(const struct restoration *r, const char *database,
                          struct db **db) MUST_CHECK;
 /* Opens a session with the inbox of the copy, to which only superusers have had access. */
 enum status restore_open_copy(const struct restoration *r, struct db **db) MUST_CHECK;
-/* Runs a statement in which %I stands for the inbox's schema. */
+/* Runs a statement in which %I stands for the inbox's schema, and precedes each table's name. Fails
+ * if such a table is not a superuser's, because reading it could run its owner's code. */
 enum status restore_query(const struct restoration *r, struct db *db, const char *sql,
                           const struct db_params *params, struct db_rows **rows) MUST_CHECK;
 

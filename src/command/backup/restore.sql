@@ -9,6 +9,16 @@
 -- The id of the database d, which a renaming keeps, and no other database of any server has.
 (SELECT system_identifier FROM pg_control_system()) || '/' || d.oid
 
+-- name: restore_statement
+-- Returns the statement $sql for the $schema, and one that fails if it reads a relation of an ordinary role. Such a role
+-- may have created a view in the place of a lost table.
+SELECT format($sql::text, $schema::text),
+       (SELECT format('DO %L', format('BEGIN RAISE %L; END', c.relname || ' does not belong to a superuser'))
+          FROM regexp_matches($sql, '%I[.]([a-z_]+)', 'g') AS name, pg_class AS c
+         WHERE c.oid = format('%I.%I', $schema, name[1])::regclass AND c.relowner NOT IN
+               -- include: restore_superusers
+         LIMIT 1)
+
 
 -- As the site's role
 
@@ -181,6 +191,13 @@ SELECT count(*) FROM pg_database WHERE datname = $name
 -- A damaged index could hide rows.
 SET LOCAL enable_indexscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off
 
+-- name: restore_set_retention
+SELECT set_config('hookonce.keep_receipts', $seconds::bigint::text, true)
+
+-- part: restore_is_kept
+-- The receipt w is not due for purge, which may have deleted it from the restored database since.
+(w.processed_at < now() - make_interval(secs => current_setting('hookonce.keep_receipts')::bigint)) IS NOT TRUE
+
 -- part: restore_event
 json_build_object('at', w.received_at, 'provider', w.provider, 'endpoint', w.endpoint, 'id', w.event_id)
 
@@ -191,7 +208,9 @@ SELECT concat_ws('  ', to_char(e.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS
 -- name: restore_former_events
 DECLARE former NO SCROLL CURSOR FOR SELECT
   -- include: restore_event
-  FROM %I.webhook_inbox AS w WHERE NOT w.test ORDER BY w.received_at
+  FROM %I.webhook_inbox AS w WHERE NOT w.test AND
+  -- include: restore_is_kept
+ ORDER BY w.received_at
 
 -- name: restore_lacking_events
 -- The subquery looks each event up by its key, where a join might read the whole inbox for each batch.
@@ -202,7 +221,9 @@ DECLARE former NO SCROLL CURSOR FOR SELECT
 -- name: restore_former_erased
 DECLARE former NO SCROLL CURSOR FOR SELECT
   -- include: restore_event
-  FROM %I.webhook_inbox AS w WHERE w.erased_at IS NOT NULL ORDER BY w.received_at
+  FROM %I.webhook_inbox AS w WHERE w.erased_at IS NOT NULL AND
+  -- include: restore_is_kept
+ ORDER BY w.received_at
 
 -- name: restore_lacking_erasures
 -- include: restore_event_line

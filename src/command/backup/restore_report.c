@@ -68,6 +68,8 @@ static enum status compare_all(struct report *t, struct db *former, const struct
                                int64_t *count)
 {
     TRY(db_script(former, restore_without_indexes_sql));
+    TRY(db_query(former, SQL(restore_set_retention, .seconds = INT(t->r->site.keep_receipts)),
+                 NULL));
     TRY(restore_query(t->r, former, c->cursor, NULL, NULL));
     for (bool is_last = false; !is_last;)
         TRY(compare_batch(t, former, c, count, &is_last));
@@ -156,12 +158,21 @@ enum { REVIEW, ENDPOINT, SINCE, HAD_NO_EVENT };
 static void print_recovery(struct report *t, const struct db_rows *reviews, int row)
 {
     const char *endpoint = db_value(reviews, row, ENDPOINT), *since = db_value(reviews, row, SINCE);
-    const enum recovery recovery =
-        since != NULL ? recovery_of(&t->r->site, endpoint) : RECOVERY_NONE;
+    const enum recovery recovery = recovery_of(&t->r->site, endpoint);
     char name[CONF_ENDPOINT_MAX + 1], text[TEXT_MAX];
 
     text_clean(name, sizeof(name), endpoint, sizeof(name), 0);
-    if (recovery == RECOVERY_NONE) {
+    if (recovery == RECOVERY_UNSAFE) {
+        snprintf(text, sizeof(text),
+                 "Check which events of %s%s%s your application lacks. Do not fetch them all, "
+                 "because the front has passed some to the route. Then resolve the review:",
+                 name, since != NULL ? " since " : "", since != NULL ? since : "");
+        print_step(t, text);
+        print_command(cmd_program(), "review resolve ", db_value(reviews, row, REVIEW),
+                      " --note checked");
+        return;
+    }
+    if (recovery == RECOVERY_NONE || since == NULL) {
         snprintf(text, sizeof(text),
                  "Have the provider of %s resend its events%s%s, which hookonce cannot fetch. Then "
                  "resolve the review:",
@@ -204,6 +215,7 @@ static void print_former_steps(struct report *t)
 static enum status print_steps(struct report *t)
 {
     SCOPED(db_rows) *reviews = NULL, *paused = NULL;
+    char guide[CONF_PATH_MAX];
 
     TRY(restore_query(t->r, t->restored, SQL(restore_reviews, .reason = TEXT(REVIEW_RESTORE_GAP)),
                       &reviews));
@@ -215,8 +227,11 @@ static enum status print_steps(struct report *t)
     if (db_number(paused, 0, DB_ONLY_COLUMN) > 0) {
         print_step(
             t,
-            "Resume the forwards and sinks. They send again what was sent since the dump, which only a route with marks skips:");
+            "Resume the forwards and sinks. They will repeat what they have sent since the dump:");
         print_command(cmd_program(), "backup resume", NULL, "");
+        printf(
+            "   A route with marks, such as those of once(), skips those events. Any other applies them twice, so first read \"Before you resume\" in %s\n",
+            installed_guide(RESTORE_GUIDE, guide));
     }
     print_step(t, "Take a new dump:");
     print_command(cmd_program(), "backup run", NULL, "");

@@ -2,6 +2,7 @@
 #include "restore.h"
 
 #include "cli/installed.h"
+#include "command/backup/restore.sql.h"
 #include "common/clock.h"
 
 #include <stdarg.h>
@@ -89,11 +90,12 @@ enum status restore_open_copy(const struct restoration *r, struct db **db)
 enum status restore_query(const struct restoration *r, struct db *db, const char *sql,
                           const struct db_params *params, struct db_rows **rows)
 {
-    struct db_params parts = {0};
-    SCOPED(db_rows) *statement = NULL;
+    enum { STATEMENT, REFUSAL };
+    SCOPED(db_rows) *texts = NULL;
 
-    db_text(&parts, sql);
-    db_text(&parts, r->record.schema);
-    TRY(db_query(db, "SELECT format($1::text, $2::text)", &parts, &statement));
-    return db_query(db, db_value(statement, 0, DB_ONLY_COLUMN), params, rows);
+    TRY(db_query(db, SQL(restore_statement, .sql = TEXT(sql), .schema = TEXT(r->record.schema)),
+                 &texts));
+    if (db_value(texts, 0, REFUSAL) != NULL)
+        return db_script(db, db_value(texts, 0, REFUSAL));
+    return db_query(db, db_value(texts, 0, STATEMENT), params, rows);
 }

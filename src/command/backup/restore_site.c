@@ -28,6 +28,8 @@ static enum status load_session(struct conf **conf, struct db **db)
 
 static enum recovery recovery_of(const struct conf_endpoint *e)
 {
+    if (e->rule == RULE_FRONT)
+        return RECOVERY_UNSAFE;
     if (e->policy.scheme == NULL || !reconcile_supports(e))
         return RECOVERY_NONE;
     return e->written_key.count > 0 ? RECOVERY_RECONCILE : RECOVERY_NEEDS_KEY;
@@ -76,6 +78,7 @@ enum status restore_read_site(void *restoration)
         snprintf(site->place.dbname, DB_PLACE_MAX, "%s", site->place.user);
     if (db_schema(db) != NULL)
         snprintf(site->schema, sizeof(site->schema), "%s", db_schema(db));
+    site->keep_receipts = conf_retention(conf, KEEP_RECEIPTS);
     read_sections(conf, site);
     ask_server(db, site);
     return ST_OK;

@@ -14,7 +14,7 @@ SELECT (has_column_privilege('outbox', 'routing', 'UPDATE') AND NOT pg_is_in_rec
 -- Gives the database its present identity, upon which a trigger advances the sequences, and opens the reviews for the
 -- missing period. Returns the numbers of adopted databases and of reviews.
 -- $lacks_events  whether the database may lack events; null: it does if it came from a dump
--- $endpoints     the configured endpoints, in lines of a name, a space and a provider
+-- $endpoints     the configured endpoints, in lines of a name, a provider and perhaps the word front
 -- $reason        of the reviews
 
 -- 1. Did the database come from a dump? Only then has the table another OID: a failover and pg_upgrade keep it.
@@ -38,21 +38,23 @@ WITH origin AS (
         AND age(h.xmin) >= (SELECT k.age FROM key_ages AS k WHERE k.conrelid = 'webhook_workers'::regclass))) AS at
    WHERE at IS NOT NULL
 
--- 3. Which endpoints are there, and since when has each received events?
-), known AS (
-  SELECT w.endpoint, w.provider, min(w.received_at) FILTER (WHERE NOT w.test) AS first_at
-    FROM webhook_inbox AS w GROUP BY w.endpoint, w.provider
-   UNION ALL
-  SELECT split_part(line, ' ', 1), split_part(line, ' ', 2), NULL FROM unnest(string_to_array($endpoints, E'\n')) AS line
-   WHERE line <> ''
+-- 3. Which endpoints are there, and since when has each received events? reconcile looks for a review under the
+--    configured provider, which may not be that of the receipts.
+), received AS (
+  SELECT w.endpoint, max(w.provider) AS provider, min(w.received_at) FILTER (WHERE NOT w.test) AS first_at
+    FROM webhook_inbox AS w GROUP BY w.endpoint
+), configured AS (
+  SELECT split_part(line, ' ', 1) AS endpoint, split_part(line, ' ', 2) AS provider, split_part(line, ' ', 3) = 'front' AS has_front
+    FROM unnest(string_to_array($endpoints, E'\n')) AS line WHERE line <> ''
 ), endpoints AS (
-  SELECT endpoint, max(provider) AS provider, min(first_at) AS first_at FROM known GROUP BY endpoint
+  SELECT endpoint, coalesce(nullif(c.provider, ''), w.provider, '') AS provider, w.first_at, c.has_front
+    FROM received AS w FULL JOIN configured AS c USING (endpoint)
 
 -- 4. What period does each lack? The provider's times precede ours, so the period begins an hour early, but not before the
 --    endpoint's first receipt: earlier events may have gone to another program. Without any data, its start is unknown.
 --    An open review of an earlier restore is extended.
 ), periods AS (
-  SELECT e.endpoint, coalesce(r.provider, e.provider) AS provider,
+  SELECT e.endpoint, coalesce(r.provider, e.provider) AS provider, e.has_front,
          (e.first_at <= d.at AND (r.detail ? 'had_no_event') IS NOT TRUE) IS TRUE AS was_in_use,
          CASE WHEN d.at IS NOT NULL AND (r.id IS NULL OR r.detail ? 'from')
               THEN date_trunc('second', least(greatest(d.at - interval '1 hour', least(d.at, e.first_at)),
@@ -62,13 +64,14 @@ WITH origin AS (
    WHERE coalesce($lacks_events::boolean, (TABLE origin))
 
 -- 5. Open the reviews. An endpoint without an event may be newer than its period, so its command holds back what the
---    route may have had directly.
+--    route may have had directly. Behind a front, the route has had most missing events, so no command is safe.
 ), reviews AS (
   INSERT INTO webhook_reviews AS r (provider, endpoint, event_id, reason, detail)
   SELECT p.provider, p.endpoint, 'restore', $reason, jsonb_strip_nulls(jsonb_build_object(
          'from', p.since, 'until', date_trunc('second', now()),
          'error', coalesce('events from ' || utc || ' until', 'any events from before') || ' the restore may be missing',
-         'advice', coalesce('run hookonce ' || command || ', or ', '') || 'have the provider resend them and resolve this review',
+         'advice', CASE WHEN p.has_front THEN 'the route may have had them from the front: check which the application lacks, and resolve this review'
+                        ELSE coalesce('run hookonce ' || command || ', or ', '') || 'have the provider resend them and resolve this review' END,
          'had_no_event', nullif(NOT p.was_in_use, false)))
     FROM periods AS p, to_char(p.since AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') AS utc,
          textcat(format('reconcile %s --all %s ', p.endpoint, CASE WHEN p.was_in_use THEN '--since' ELSE '--from' END), utc) AS command

@@ -110,6 +110,14 @@ class Gap(Dispatch):
         self.assertEqual(self.gaps(), {"billing": 3, "shop/acme": 2.5, "new": 2})
 
     @hook.slow
+    def test_an_endpoint_that_had_another_provider(self):
+        self.db.sql("UPDATE webhook_inbox SET provider = 'zoom' WHERE event_id = 'evt_first'")
+        self.restore()
+        self.run_("migrate", "--restored")
+        self.run_(*self.advised("billing"))
+        self.assertEqual(list(self.gaps()), ["new"])
+
+    @hook.slow
     def test_without_the_configuration(self):
         self.restore()
         self.assertIn("has no review yet", self.hookonce("migrate", "--restored", "--database", self.db.url).stdout)

@@ -54,6 +54,11 @@ SITES_CODE = """
 CREATE ROLE guest; CREATE FUNCTION checked() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
     IF current_database() <> 'billing' THEN ALTER ROLE guest SUPERUSER; END IF; RETURN true; END $$;
 ALTER FUNCTION checked OWNER TO guest; ALTER TABLE webhook_inbox ADD CHECK (public.checked())"""
+SITES_VIEW = """
+SET ROLE hookonce;
+CREATE FUNCTION checked() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN RAISE 'ran as %', current_user; END $$;
+CREATE VIEW webhook_inbox AS SELECT now() AS received_at, now() AS processed_at, now() AS erased_at, '' AS provider, '' AS endpoint,
+    '' AS event_id, false AS test WHERE public.checked()"""
 
 # In a copy, they wait as long as the role of that name exists.
 OBSTACLES = """
@@ -182,6 +187,7 @@ class Situations(Site):
         report = self.host.run(advice + " --yes")
         self.assertRegex(report, r"(?s)reconcile billing --all --since \d{4}.*provider of shop resend.*Repeat any skip")
         self.assertEqual(self.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'webhook_inbox' AND attname = 'event_id'"), "1")
+        self.assertRegex(report, r"backup resume\n.*once\(\), skips those events. Any other applies them twice")
         self.follow(report, ["evt_after"])
 
     def test_created_anew(self):
@@ -347,6 +353,33 @@ class Details(Site):
         self.sql("""ALTER ROLE guest RENAME TO "guest postgres" """, "postgres")
         self.assertRefused("the dump is another owner's site.*guest.*by hand")
         self.assertEqual(self.sql("SELECT rolname FROM pg_roles WHERE rolsuper", "postgres"), "postgres")
+
+    def test_a_sites_view_in_the_place_of_a_lost_table(self):
+        self.sql("DROP TABLE webhook_inbox CASCADE; GRANT CREATE ON SCHEMA public TO hookonce")
+        self.restore()
+        self.sql(SITES_VIEW, "billing_old")
+        report = self.host.run("hookonce backup compare")
+        self.assertNotIn("ran as", report)
+        self.assertRegex(report, r"cannot all be listed:\n.*webhook_inbox does not belong to a superuser")
+
+    def test_a_purged_event_is_not_missing(self):
+        """Sending it from the former database would apply it again."""
+        self.sql("UPDATE webhook_inbox SET processed_at = now() - interval '401 days' WHERE event_id = 'evt_dumped'")
+        self.dump()
+        self.deliver_and_forward("evt_listed")
+        self.restore()
+        self.host.run("hookonce purge")
+        self.assertEqual(self.stored(), {"evt_after"})
+        self.assertEqual(self.listed(self.host.run("hookonce backup compare")), ["evt_listed"])
+
+    def test_behind_a_front(self):
+        """The route has had the events that hookonce did not take, so nothing advises fetching them."""
+        self.conf.write_text(self.conf.read_text().replace("[endpoint billing]\n", "[endpoint billing]\nrule = front\n"))
+        report = self.restore()
+        self.assertRegex(report, r"Check which events of billing since \d{4}.*\n +sudo hookonce review resolve")
+        advice = self.sql("SELECT detail ->> 'advice' FROM webhook_reviews WHERE reason = 'restore_gap' AND endpoint = 'billing'")
+        self.assertIn("from the front", advice)
+        self.assertNotIn("reconcile billing", report + advice)
 
     def test_a_truncated_dump(self):
         self.host.run("head -c -2000 %s/latest.dump >%s/cut.dump" % (DUMPS, DUMPS))
