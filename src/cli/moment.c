@@ -1,7 +1,7 @@
 /* A timestamp is read in two steps. The first takes its parts from the text, in any order, and each
  * at most once. The second finds when the zone's clock showed that day and time. No library does
  * this: getdate has no zones, and curl and PostgreSQL guess, the latter with GMT+1 in the west. */
-#define _GNU_SOURCE /* strptime */
+#define _GNU_SOURCE /* strptime, strcasestr */
 #include "cli/moment.h"
 
 #include "conf/conf.h"
@@ -100,6 +100,17 @@ static bool continues(const char *rest)
     return isalnum((unsigned char)*rest) != 0 || *rest == ':';
 }
 
+/* ISO 8601 has a T between the date and the time, and a web server's log has a colon. */
+static bool introduces_clock(const char *text)
+{
+    return strspn(text, "Tt:") == 1 && isdigit((unsigned char)text[1]) != 0;
+}
+
+static bool is_utc(const char *text)
+{
+    return after_word(text, "Z") != NULL || after_word(text, "UTC") != NULL;
+}
+
 static const char *take_relative_day(const char *text, struct parts *p)
 {
     static const char *const days[] = {"today", "yesterday"};
@@ -118,8 +129,9 @@ static const char *take_relative_day(const char *text, struct parts *p)
  */
 static const char *take_date(const char *text, struct parts *p)
 {
-    static const char *const formats[] = {"%Y-%m-%d", "%Y/%m/%d", "%d-%b-%Y",
-                                          "%d %b",    "%d. %b",   "%b %d"};
+    static const char *const formats[] = {
+        "%Y-%m-%d", "%Y/%m/%d", "%Y.%m.%d", "%Y-%b-%d", "%Y %b %d", "%d-%b-%Y", "%d/%b/%Y",
+        "%d.%b.%Y", "%d%b%Y",   "%b-%d-%Y", "%b/%d/%Y", "%d %b",    "%d. %b",   "%b %d"};
 
     for (size_t i = 0; p->day == DAY_NONE && i < ARRAY_LEN(formats); i++) {
         const bool has_year = strstr(formats[i], "%Y") != NULL;
@@ -131,9 +143,7 @@ static const char *take_date(const char *text, struct parts *p)
             year_leads != (strspn(text, DIGITS) == 4) ||
             (has_year && !year_leads && tm.tm_year + 1900 < FIRST_YEAR))
             continue;
-        if (year_leads && toupper((unsigned char)rest[0]) == 'T' && isdigit((unsigned char)rest[1]))
-            rest++;
-        else if (continues(rest) && !(year_leads && after_word(rest, "Z") != NULL))
+        if (continues(rest) && !(has_year && (introduces_clock(rest) || is_utc(rest))))
             continue;
         p->day = DAY_DATE;
         p->tm.tm_mon = tm.tm_mon;
@@ -271,9 +281,26 @@ static const char *take_zone(const char *text, struct parts *p)
     return text + len;
 }
 
-static const char *take_filler(const char *text, struct parts *p UNUSED)
+static const char *take_filler(const char *text, struct parts *p)
 {
-    return text[0] == ',' ? text + 1 : after_word(text, "at");
+    if (strchr(",@()", text[0]) != NULL ||
+        (p->day != DAY_NONE && !p->has_clock && introduces_clock(text)))
+        return text + 1;
+    return after_word(text, "at") != NULL ? after_word(text, "at") : after_word(text, "on");
+}
+
+/* strptime knows only the abbreviations of three letters. */
+static void shorten_names(char *text)
+{
+    static const char *const names[] = {"Sept", "Tues", "Weds", "Thur", "Thurs"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        char *name = strcasestr(text, names[i]);
+        const char *rest = name != NULL ? after_word(name, names[i]) : NULL;
+
+        if (rest != NULL)
+            memmove(name + 3, rest, strlen(rest) + 1);
+    }
 }
 
 static bool take_parts(const char *text, struct parts *p)
@@ -281,7 +308,12 @@ static bool take_parts(const char *text, struct parts *p)
     static const char *(*const takers[])(const char *, struct parts *) = {
         take_filler,  take_relative_day, take_clock,  take_date,
         take_weekday, take_year,         take_offset, take_zone};
+    char copy[256];
 
+    if (snprintf(copy, sizeof(copy), "%s", text) >= (int)sizeof(copy))
+        return false;
+    shorten_names(copy);
+    text = copy;
     while (*(text = skip_spaces(text)) != '\0') {
         const char *rest = NULL;
 
@@ -414,19 +446,24 @@ static bool resolve_abbreviation(struct parts *p, int64_t now)
 {
     static const struct {
         const char *name;
-        int hours;
-    } zones[] = {{"Z", 0},     {"UT", 0},    {"UTC", 0},  {"GMT", 0},   {"WET", 0},   {"WEST", 1},
-                 {"CET", 1},   {"CEST", 2},  {"EET", 2},  {"EEST", 3},  {"MSK", 3},   {"HKT", 8},
-                 {"SGT", 8},   {"AWST", 8},  {"JST", 9},  {"KST", 9},   {"AEST", 10}, {"AEDT", 11},
-                 {"NZST", 12}, {"NZDT", 13}, {"EDT", -4}, {"EST", -5},  {"CDT", -5},  {"MDT", -6},
-                 {"MST", -7},  {"PDT", -7},  {"PST", -8}, {"AKDT", -8}, {"AKST", -9}, {"HST", -10}};
+        double hours;
+    } zones[] = {
+        {"Z", 0},     {"UT", 0},     {"UTC", 0},     {"GMT", 0},    {"WET", 0},    {"WEST", 1},
+        {"CET", 1},   {"CEST", 2},   {"EET", 2},     {"EEST", 3},   {"MSK", 3},    {"HKT", 8},
+        {"SGT", 8},   {"AWST", 8},   {"JST", 9},     {"KST", 9},    {"AEST", 10},  {"AEDT", 11},
+        {"NZST", 12}, {"NZDT", 13},  {"EDT", -4},    {"EST", -5},   {"CDT", -5},   {"MDT", -6},
+        {"MST", -7},  {"PDT", -7},   {"PST", -8},    {"AKDT", -8},  {"AKST", -9},  {"HST", -10},
+        {"MET", 1},   {"MEST", 2},   {"MEZ", 1},     {"MESZ", 2},   {"WAT", 1},    {"SAST", 2},
+        {"EAT", 3},   {"IDT", 3},    {"PKT", 5},     {"NPT", 5.75}, {"ICT", 7},    {"MYT", 8},
+        {"PHT", 8},   {"ACST", 9.5}, {"ACDT", 10.5}, {"NDT", -2.5}, {"NST", -3.5}, {"ADT", -3},
+        {"ART", -3},  {"BRT", -3},   {"COT", -5},    {"PET", -5}};
     int64_t about = now;
 
     (void)find_time(p, now, &about); /* the caller reports what is wrong */
     p->has_offset = find_local_abbreviation(p, about, &p->east);
     for (size_t i = 0; !p->has_offset && i < ARRAY_LEN(zones); i++) {
         p->has_offset = strcasecmp(zones[i].name, p->zone) == 0;
-        p->east = (long)zones[i].hours * HOUR_SECONDS;
+        p->east = (long)(zones[i].hours * HOUR_SECONDS);
     }
     return p->has_offset;
 }
