@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
@@ -139,6 +140,18 @@ static bool can_replace_entries(const struct stat *file, struct service service)
            (file->st_gid == service.gid && (file->st_mode & S_IWGRP) != 0);
 }
 
+/* In a directory such as /tmp, only its owner can replace a file. */
+static bool is_kept_by_owner(const char *path)
+{
+    char copy[PATH_MAX];
+    struct stat file, directory;
+
+    snprintf(copy, sizeof(copy), "%s", path);
+    return geteuid() != 0 && lstat(path, &file) == 0 && file.st_uid != geteuid() &&
+           stat(dirname(copy), &directory) == 0 && (directory.st_mode & S_ISVTX) != 0 &&
+           directory.st_uid != geteuid();
+}
+
 /* Returns 0 if the helper may open a path, or else a value of errno. It refuses a path that the
  * services' user could lead to another file with a symbolic link. The last component of an output
  * is replaced, and never followed. */
@@ -150,6 +163,8 @@ static int check_path(const struct request *request, struct service service)
 
     if (!is_named(path, request->operation))
         return EACCES;
+    if (request->operation == CREATE && is_kept_by_owner(path))
+        return EPERM;
     if (service.uid == 0)
         return 0;
     if (path[0] != '/' && stat(part, &file) == 0 && can_replace_entries(&file, service))

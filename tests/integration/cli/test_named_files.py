@@ -71,6 +71,15 @@ class Files(hook.Case):
         self.command("export", "-o", "../root/b.csv", caller=SUDO)
         self.assertEqual(self.written(), {"ann/a.csv": (ANN.pw_uid, 0o600), "root/b.csv": (0, 0o600)})
 
+    def test_a_file_that_only_the_services_user_can_replace(self):
+        """As an earlier release has left it in /tmp."""
+        self.top.chmod(0o1777)
+        os.chown(self.file("a.csv", b""), SERVICE.pw_uid, -1)
+        self.command("export", "-o", "a.csv", caller=SUDO, cwd=".")
+        self.command("export", "-o", "b.csv", caller=SUDO, cwd=".")
+        self.assertEqual({path.name: (path.owner(), "evt_1" in path.read_text()) for path in self.top.glob("*.csv*")},
+                         {"a.csv": (SERVICE.pw_name, True), "b.csv": (ANN.pw_name, True)})
+
     def test_the_caller_gains_no_access(self):
         secret = self.file("root/event.json", hook.paid("evt_2"))
         self.assertIn("Permission denied", self.command("export", "-o", secret, caller=SUDO, code=1).stderr)
@@ -96,6 +105,8 @@ class Files(hook.Case):
         self.command("send", "--secret", "file:secret", "--url", self.route.url, "event.json", caller=SUDO)
         self.assertEqual([json.loads(request.body)["id"] for request in self.route.requests], ["evt_2"])
         self.assertIn("evt_1", self.command("list", "--database", "file:" + url, caller=SUDO).stdout)
+        for command in "status", "causes", "page":
+            self.command(command, "--database", "file:" + url, caller=SUDO)
 
     def test_a_killed_export_leaves_no_file(self):
         self.db.sql("BEGIN; LOCK webhook_inbox")
