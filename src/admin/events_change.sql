@@ -1,7 +1,7 @@
 -- The statements of events_change.c.
 
 -- import: admin/sql_parts.sql
--- set: listed filters $rules $overrules $rows $failed
+-- set: listed filters $rules $overrules $rows $failed $shown
 -- set: change listed $extra_kind
 -- set: change_selection change $origins
 -- set: change_confirmed change $keys $note
@@ -13,10 +13,16 @@
  OR (endpoint || ' ' || event_id IN (SELECT unnest((SELECT $rows::text[])))) IS TRUE
  OR ('* ' || event_id IN (SELECT unnest((SELECT $rows::text[])))) IS TRUE)
 
+-- name: whole_state
+-- A part: the state of the event of this row of webhook_inbox.
+(SELECT e.state FROM (SELECT :receipt_columns) AS w, LATERAL :event_of_receipt AS e)
+
 -- name: action_scope
 -- with: listed
--- A part: this row of webhook_inbox passes every filter but those for state and cause, which depend on the action.
+-- A part: this row of webhook_inbox passes every filter but those for the state and cause of its parts, which depend
+-- on the action. $shown: the states, one of which a list must show for the whole event; null for any.
 (:event_scope AND :among_rows
+ AND ($shown::text IS NULL OR $forward IS NOT NULL OR :whole_state = ANY (string_to_array($shown, ' ')))
  AND (NOT $failed OR (SELECT :event_has_failed FROM (SELECT provider, endpoint, event_id, received_at, :receipt_state AS state) AS e)))
 
 -- name: receipt_qualifies
@@ -30,8 +36,7 @@
  AND ($states::text IS NULL OR :receipt_state = ANY (string_to_array($states, ' '))
       OR $extra_kind = 'finished' AND $overrules AND processed_at IS NOT NULL AND :receipt_skipped
       -- As in a list, the receipt may have the cause while a forward gives the event its state.
-      OR $cause::text IS NOT NULL AND :receipt_failed
-         AND (SELECT e.state FROM (SELECT :receipt_columns) AS w, LATERAL :event_of_receipt AS e) = ANY (string_to_array($states, ' ')))
+      OR $cause::text IS NOT NULL AND :receipt_failed AND :whole_state = ANY (string_to_array($states, ' ')))
  AND :finished_filter
  AND ($cause::text IS NULL OR (processed_at IS NULL OR $states = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
  AND CASE WHEN $extra_kind = 'finished' AND processed_at IS NOT NULL
@@ -116,6 +121,7 @@ WITH matching AS NOT MATERIALIZED (
     FROM candidates WINDOW event AS (PARTITION BY key)
 ), unlisted AS (
   -- An action on failures takes only the events that list shows for its states, whatever the states of their parts.
+  -- For a backlog, this costs less than $shown.
   SELECT key FROM with_event_state
    WHERE $takes_failed AND NOT $takes_delivered AND ($ids IS NULL OR $states IS NOT NULL)
      AND event_state <> ALL (coalesce(string_to_array($states, ' '), ARRAY[STATE_RETRYING, STATE_DEAD]))

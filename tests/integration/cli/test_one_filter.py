@@ -180,6 +180,30 @@ class Examples(Case):
         for action in ["retry"], ["skip", "--note", "x"]:
             self.assertRegex(self.hookonce(*action, "--when", "body:n 3", "--dry-run").stdout, "^1 ")
 
+    def test_a_filter_lifts_the_list_s_default_period(self):
+        self.assertEqual(self.listed("list"), [])
+        for terms in ["--endpoint", "desk"], ["--type", "invoice.*"], ["--forward", "help"]:
+            self.assertEqual(self.listed("list", *terms), ["evt_2"], terms)
+            self.assertRegex(self.hookonce("retry", *terms, "--dry-run").stdout, "^1 ")
+
+    def test_a_state_is_that_of_the_whole_event_for_every_action(self):
+        dead, done = ("dead-lettered", "HTTP 500"), ("processed", None)
+        self.store([Event("evt_3", "shop", "a.b", 1, {}, {None: ("retrying", "broken"), "app": dead}),
+                    Event("evt_4", "shop", "a.b", 1, {}, {None: done, "app": dead, "crm": done}),
+                    Event("evt_5", "shop", "c.d", 1, {}, {None: done, "app": done})])
+        self.hookonce("skip", "evt_4", "--note", "x", "--yes")
+        self.db.sql("UPDATE webhook_inbox SET outcome = 'ignored' WHERE event_id = 'evt_5'")
+        for option, state, types in ("--handler-only", "retrying", "a.b"), ("--processed", "processed", "a.b"), ("--ignored", "ignored", "c.d"):
+            self.assertEqual(self.listed("list", "--type", types, "--state", state), [])
+            self.assertRegex(self.hookonce("retry", option, "--type", types, "--state", state, "--yes").stdout, "^nothing to ", option)
+            self.assertRegex(self.hookonce("retry", option, "--type", types, "--dry-run").stdout, "^1 ")
+
+    def test_an_erased_payload_meets_no_condition(self):
+        self.store([Event("evt_%d" % n, "books", "a.b", 1, {"email": "%d@example.com" % n}, {None: ("processed", None)}) for n in (3, 4)])
+        self.hookonce("erase", "3@example.com", "--yes")
+        self.assertEqual(self.listed("list", "--when", "body:email *"), ["evt_4"])
+        self.assertRegex(self.hookonce("retry", "--processed", "--when", "body:email *", "--dry-run").stdout, "^1 ")
+
     def test_an_invalid_filter_changes_nothing(self):
         before = self.parts()
         for args, message in ((["--when", "status=paid"], "--when must be body:PATH"), (["--when", ""], "--when must be"), (["--when", "body:a = 1"], "no operator"),
