@@ -37,19 +37,22 @@ static void drop_secrets(struct secrets *secrets, int from)
 }
 
 /* Returns the path of an old secret's mark; NULL if the mark exists. Its name does not depend on
- * the new secret, so that changing that one revives nothing. */
+ * the new secret, so that changing that one revives nothing. An existing mark is tracked too, so
+ * that a running worker replaces a lost one. */
 static const char *find_missing_mark(struct conf *conf, const struct conf_endpoint *e, int id)
 {
     const char *directory = conf_default_directory(conf, "expired");
     char path[CONF_PATH_MAX + CONF_NAME_MAX];
+    FILE *mark;
 
     if (directory == NULL)
         return NULL;
     snprintf(path, sizeof(path), "%s/%s.%08x", directory, e->name, (unsigned)id);
-    if (access(path, F_OK) == 0)
-        return NULL;
-    conf_track_file(conf, path, NULL);
-    return conf_keep(conf, path);
+    mark = fopen(path, "r");
+    conf_track_file(conf, path, mark);
+    if (mark != NULL)
+        fclose(mark);
+    return access(path, F_OK) == 0 ? NULL : conf_keep(conf, path);
 }
 
 /* An old secret that equals the new one is not loaded either: hookonce rotate passes through that
@@ -139,7 +142,7 @@ bool rotation_is_recorded_as_new(const struct conf_endpoint *e, const char *cont
     return recorded != NULL && strtol(recorded, NULL, 10) == e->rotation.id;
 }
 
-/* Every user may enter the directory, because the responder may run as another one. */
+/* Every user may read the mark, because the responder may run as another one. */
 static bool write_mark(const char *path)
 {
     char directory[CONF_PATH_MAX + CONF_NAME_MAX];
@@ -149,7 +152,7 @@ static bool write_mark(const char *path)
     if (mkdir(dirname(directory), 0755) == 0 ? chmod(directory, 0755) != 0 : errno != EEXIST)
         return false;
     fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-    return fd >= 0 || errno == EEXIST;
+    return fd >= 0 ? fchmod(fd, 0644) == 0 : errno == EEXIST;
 }
 
 bool rotation_expire(const struct conf_endpoint *e, char error[CONF_ERROR_MAX])

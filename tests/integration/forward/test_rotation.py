@@ -209,6 +209,20 @@ class Expiry(Rotation):
         conf.write_text(with_second)
         self.assertEqual([self.accepts(secret) for secret in (OLD, NEW, "whsec_second")], [False, True, True])
 
+    def test_a_running_worker_replaces_a_lost_mark(self):
+        self.write_conf(hook.ENDPOINT)
+        self.rotate()
+        self.post(NEW)
+        self.drain_queue()
+        mark, = (self.dir / "site.expired").iterdir()
+        worker = subprocess.Popen([hook.OPERATOR, "worker"], env=self.env, stderr=subprocess.DEVNULL)
+        self.addCleanup(worker.wait)
+        self.addCleanup(worker.terminate)
+        hook.wait_for(lambda: self.db.count("webhook_workers"), 30, "the worker")
+        mark.unlink()
+        hook.wait_for(mark.exists, 30, "a new mark")
+        self.assertFalse(self.accepts(OLD))
+
     def test_a_mark_that_cannot_be_written(self):
         self.write_conf(hook.ENDPOINT)
         self.rotate()
