@@ -10,6 +10,7 @@
 
 /* No site's name has a slash. */
 #define DATABASE "database/"
+#define DEFAULT  "default/"
 
 /* The password and the TLS settings are left out: correcting them often ends an outage. */
 static const char *database_name(const struct conf *conf, char room[SPOOL_SITE_MAX])
@@ -27,7 +28,9 @@ static const char *database_name(const struct conf *conf, char room[SPOOL_SITE_M
 
 const char *spool_site_name(const struct conf *conf, char room[SPOOL_SITE_MAX])
 {
-    return conf_spool_may_be_shared(conf) ? database_name(conf, room) : conf->site;
+    if (conf_spool_may_be_shared(conf))
+        return database_name(conf, room);
+    return conf->site == NULL && conf->spool.is_default ? DEFAULT : conf->site;
 }
 
 bool spool_site_owns(const struct conf *conf, const char *name)
@@ -35,6 +38,8 @@ bool spool_site_owns(const struct conf *conf, const char *name)
     char room[SPOOL_SITE_MAX];
 
     if (name == NULL)
+        return !conf->spool.is_default;
+    if (strcmp(name, DEFAULT) == 0)
         return true;
     if (strncmp(name, DATABASE, strlen(DATABASE)) != 0)
         return site_file_belongs_to(conf->source, name);

@@ -4,6 +4,8 @@ MUTANTS = {
     1: (
         ("a site replays another's spool", [("src/spool/spool_replay.c", "!spool_site_owns(p->conf, record->site)", "false")],
          ["sites/test_pool.py::Directory::test_sites_with_the_same_spool_replay_only_their_own"]),
+        ("a default spool's site takes another site's files", [("src/spool/spool_site.c", "return !conf->spool.is_default;", "return true;")],
+         ["receive/test_spool_defaults.py::DefaultSpool::test_the_default_directory_may_be_another_site_s_spool"]),
         ("sites that share a file replay each other's default spool", [("src/spool/spool_site.c", "return !conf_spool_may_be_shared(conf) ||", "return true ||")],
          ["receive/test_spool_defaults.py::DefaultSpool::test_sites_that_share_a_file_get_only_their_own_events"]),
         ("no default spool for a provider that never retries", [("src/conf/conf_spool.c", " || e->sends_once)", ")")],

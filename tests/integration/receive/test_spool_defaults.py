@@ -63,6 +63,15 @@ class DefaultSpool(Case):
         self.drain_queue()
         self.assertIn("1 in bad/", self.hookonce("status", "--check", code=None).stdout)
 
+    def test_the_default_directory_may_be_another_site_s_spool(self):
+        self.write_conf("spool = " + self.spool, section("github"), database=NOWHERE)
+        self.fill("theirs")
+        self.write_conf(section("github"), database=NOWHERE)
+        self.fill("ours")
+        self.write_conf(section("github"))
+        self.drain_queue()
+        self.assertEqual((self.effects(), len(self.files())), (["ours"], 1))
+
     def test_sites_that_share_a_file_get_only_their_own_events(self):
         """A corrected password leaves the database the same."""
         other = hook.Database()
