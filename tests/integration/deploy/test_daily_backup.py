@@ -664,4 +664,4 @@ class DailyBackup(unittest.TestCase):
             self.host.run("{0}initdb --no-sync --locale {1} {1}\n{0}pg_ctl -D {1} -l {1}.log -o '-k {2}' start".format(as_postgres, locale, SOCKETS))
             self.host.run("".join("%screatedb %s\n" % (as_postgres, command) for command in commands))
             listed = self.host.run("{0}psql -Atl\n{0}pg_ctl -D {1} -m immediate stop".format(as_postgres, locale))
-            self.assertEqual(re.findall(r"(?m)^(?:billing\w*|template0)\|postgres\|(\w+)", listed), ["UTF8", "UTF8", encoding])
+            self.assertEqual(re.findall(r"(?m)^(?:billing|shop_new|template0)\|postgres\|(\w+)", listed), ["UTF8", "UTF8", encoding])

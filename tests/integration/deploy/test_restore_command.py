@@ -267,6 +267,7 @@ class Details(Site):
             self.skipTest(programs)
         self.host.path("/usr/local/bin/previous").write_bytes(open(programs.operator, "rb").read())
         self.drop()
+        self.conf.write_text(re.sub("(?m)^application_secret = .*", "", self.conf.read_text()))
         self.host.run("chmod 755 /usr/local/bin/previous; previous setup --yes --endpoint billing; rm %s/*" % DUMPS)
         self.assertEqual(self.sql("SELECT max(version) FROM hookonce_versions"), "50")
         self.host.run("previous forward pause shop --note earlier; previous backup run")
