@@ -91,7 +91,9 @@ enum status setup_fit_interface(struct setup *s)
         web_server_user(s->server, s->web_user);
     if (sets_cgi_up)
         return use_web_user(s);
-    if (s->switches && !s->user_given && strcmp(s->user, s->web_user) == 0) {
+    /* After an interrupted change, the configuration may belong to hookonce already. */
+    if (s->switches && !s->user_given &&
+        (strcmp(s->user, s->web_user) == 0 || strcmp(s->user, SETUP_USER) == 0)) {
         s->user = SETUP_USER;
         s->user_given = true;
     }

@@ -1,5 +1,6 @@
 """make test-boot: under systemd, setup --cgi gives a site without a resident process, which changes to FastCGI and back."""
 import os
+import shlex
 import subprocess
 import unittest
 
@@ -13,6 +14,11 @@ printf '[Service]\nExecStart=/usr/bin/php -S 127.0.0.1:3000 /var/app/route.php\n
     sudo tee /etc/systemd/system/app.service
 sudo systemctl enable --now app
 """
+KILLING_SYSTEMCTL = """#!/bin/sh
+if [ "$1" = try-restart ] && [ "$(stat -c %%G /etc/hookonce.conf)" = %s ]; then kill -KILL "$(cat /run/setup.pid)"; exit 1; fi
+exec /usr/bin/systemctl "$@"
+"""
+NEW_DROP_IN = "/etc/systemd/system/hookonce-.service.d/user.conf.setup~"
 ACTIVE_UNITS = "sudo systemctl list-units --state=active --plain --no-legend -t service,socket,timer,target 'hookonce*' | cut -d ' ' -f 1"
 
 
@@ -84,6 +90,36 @@ class Cgi(cgi_site.Checks):
         self.start("lighttpd")
         self.assertEqual(self.check_site(), [])
         self.check_purge_stays_off()
+
+    def interrupt(self, option, user):
+        """Kills a change after it has given the files to the user, and before it restarts the responders."""
+        self.host.run("mkdir -p tools; printf %%s %s >tools/systemctl; chmod +x tools/systemctl" % shlex.quote(KILLING_SYSTEMCTL % user))
+        self.host.run("sudo env PATH=$PWD/tools:/usr/sbin:$PATH sh -c 'echo $$ >/run/setup.pid; exec hookonce setup --yes --start %s' || exit $?" % option,
+                      code=137)
+
+    def check_has_become_fastcgi(self, event):
+        self.change_to("--fastcgi")
+        self.assertEqual(set(self.host.run("ps -C hookonce.fcgi -o user=").split()), {"hookonce"})
+        self.deliver(event)
+        self.await_forwards()
+        self.check_is_fastcgi()
+
+    def test_an_interrupted_change_is_finished_by_repeating_it(self):
+        self.start("lighttpd")
+        self.set_up(cgi=False)
+        self.host.run("sudo hookonce backup enable")
+        self.interrupt("--cgi", "www-data")
+        self.change_to("--cgi")
+        self.assertEqual(self.host.run(ACTIVE_UNITS).split(), ["hookonce-backup.timer"])
+
+        self.host.run("sudo mkdir " + NEW_DROP_IN)
+        self.assertIn("user.conf cannot be written", self.host.run("! sudo hookonce setup --yes --start --fastcgi"))
+        self.host.run("sudo rmdir " + NEW_DROP_IN)
+        self.check_has_become_fastcgi("evt_1")
+
+        self.change_to("--cgi")
+        self.interrupt("--fastcgi", "hookonce")
+        self.check_has_become_fastcgi("evt_2")
 
     def test_apache(self):
         """Its reload restarts the process that starts CGI programs."""
