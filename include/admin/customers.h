@@ -7,13 +7,15 @@
 
 #include "postgres/db.h"
 
-/* The columns of the rows, of which there is one for each customer at each endpoint. */
-enum { CUSTOMERS_PROVIDER, CUSTOMERS_ENDPOINT, CUSTOMERS_ID };
+/* The columns of the rows, of which there is one for each customer at each endpoint. A customer is
+ * ambiguous if another one at the same endpoint has the address too. */
+enum { CUSTOMERS_PROVIDER, CUSTOMERS_ENDPOINT, CUSTOMERS_ID, CUSTOMERS_IS_AMBIGUOUS };
 
 struct customers {
     struct db_rows *rows; /* NULL: the word is no address */
-    const char *keys;     /* a text[] of :fields_customer_key; NULL: there is no customer */
-    bool several;         /* the rows differ in more than their endpoints */
+    int count;
+    const char *keys;      /* a text[] of each row's :fields_customer_key; NULL: there is none */
+    const char *ambiguous; /* the same, of only the ambiguous customers */
 };
 
 /* For a search: uses the search index. since and until are times, or NULL or "" for no limit, and

@@ -1,5 +1,5 @@
 /* erase.h: removes a word, such as a customer's id or e-mail address, from all stored content.
- * If the word is the own address of exactly one customer, that customer's other events go too.
+ * If the word is the own address of just one customer at an endpoint, their other events go too.
  * erase_scan changes nothing and returns a plan; erase_apply changes only the records of that plan.
  * No transaction is open on entry or return, and both set the session's deadline themselves. */
 #ifndef HOOKONCE_ADMIN_ERASE_H
@@ -27,6 +27,7 @@ enum erase_verdict {
     ERASE_SHARED,     /* a spool file that may hold other events */
     ERASE_KEY,        /* needed to recognise duplicates */
     ERASE_MENTION,    /* has the id of the address's customer, but is not that customer's */
+    ERASE_AMBIGUOUS,  /* of one of several customers who have the address at an endpoint */
     ERASE_BOOKED,     /* an invoice's or an account's id in the ledger */
     ERASE_UNREADABLE, /* not searched: the role may not read the table; has no count */
     ERASE_VERDICTS
@@ -42,17 +43,18 @@ struct erase_match {
 
 struct erase_plan {
     int64_t records[ERASE_VERDICTS];
-    int64_t discarded;          /* selected records that are unprocessed */
-    struct customers customers; /* those whose own address the word is; empty after a rescan */
-    const struct customers *followed; /* the one whose events are included; NULL: none */
-    bool skipped_table;               /* the role could not read one */
+    int64_t discarded;                 /* selected records that are unprocessed */
+    const struct customers *customers; /* those whose own address the word is */
+    bool skipped_table;                /* the role could not read one */
     /* Private. */
     struct erase_filter filter;
     const struct conf *conf;
+    struct customers found; /* empty after a rescan */
+    struct buf ids; /* pointers to the followed customers' ids that no other text would have */
     struct word_pattern pattern;
-    struct word_pattern id_pattern; /* for the followed id, if no other text would have it */
+    struct word_pattern id_pattern; /* for those ids */
     struct buf either;              /* both patterns' "anywhere" */
-    struct buf matches, batches, files;
+    struct buf matches, batches, files, holdings;
     /* What erase_rescan needs. */
     char server[40];       /* when the database server started */
     char horizon[16];      /* all earlier transactions had ended before the scan */
@@ -66,11 +68,17 @@ enum status erase_scan(struct db *db, const struct conf *conf, const struct eras
                        struct erase_plan *plan) MUST_CHECK;
 /* Returns what erase_scan would return now with the arguments of an earlier plan. It is faster,
  * because it skips the content of rows that did not have the word then, and have not changed. It
- * follows the same customer, whose address may be gone. The earlier plan must outlive this one. */
+ * follows the same customers, whose address may be gone. The earlier plan must outlive this one. */
 enum status erase_rescan(struct db *db, const struct erase_plan *earlier,
                          struct erase_plan *plan) MUST_CHECK;
 /* Returns match number n; NULL after the last one. */
 const struct erase_match *erase_match_at(const struct erase_plan *plan, int n);
+/* Returns whether the customer in this row of plan->customers has records that giving erase the id
+ * could remove. Only the verdicts from first on count. */
+bool erase_leaves_customer(const struct erase_plan *plan, int row, enum erase_verdict first);
+/* Returns whether a text that has this id means the customer. An id such as 57 or "anna" may also
+ * be an order, an amount or somebody else's name, and so counts only in the preset's own field. */
+bool erase_is_unmistakable(const char *id);
 /* Works in short transactions, each with an audit log entry from which the word is removed.
  * *erased counts the committed records, also after a failure. */
 enum status erase_apply(struct db *db, const struct erase_plan *plan, struct actor *actor,

@@ -5,15 +5,16 @@
 #include "admin/word_pattern.h"
 
 /* These further columns have the same values in all rows. */
-enum { ALL_KEYS = CUSTOMERS_ID + 1, IS_SEVERAL };
+enum { ALL_KEYS = CUSTOMERS_IS_AMBIGUOUS + 1, AMBIGUOUS_KEYS };
 
 static enum status find(struct db *db, const char *sql, const struct db_params *params,
                         struct customers *found)
 {
     TRY(sql_query(db, sql, params, &found->rows));
-    if (db_rows_count(found->rows) > 0) {
+    found->count = db_rows_count(found->rows);
+    if (found->count > 0) {
         found->keys = db_value(found->rows, 0, ALL_KEYS);
-        found->several = db_number(found->rows, 0, IS_SEVERAL) != 0;
+        found->ambiguous = db_value(found->rows, 0, AMBIGUOUS_KEYS);
     }
     return ST_OK;
 }

@@ -2,10 +2,11 @@
 
 -- name: customers_listed
 -- A part: the result, from a step "linked" with the customer's key for each such receipt.
-SELECT customer ->> 0, customer ->> 1, customer ->> 2, array_agg(key) OVER (),
-       (min(provider_and_id) OVER () <> max(provider_and_id) OVER ())::integer
-  FROM (SELECT DISTINCT key, key::jsonb AS customer, (key::jsonb - 1)::text AS provider_and_id
-          FROM linked WHERE key IS NOT NULL) AS customers
+SELECT customer ->> 0, customer ->> 1, customer ->> 2, is_ambiguous,
+       array_agg(key) OVER all_rows, array_agg(key) FILTER (WHERE is_ambiguous) OVER all_rows
+  FROM (SELECT key, key::jsonb AS customer, count(*) OVER (PARTITION BY key::jsonb - 2) > 1 AS is_ambiguous
+          FROM linked WHERE key IS NOT NULL GROUP BY key) AS customers
+WINDOW all_rows AS (ORDER BY key ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING)
  ORDER BY key
 
 -- name: customers_scan

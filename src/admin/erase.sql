@@ -2,7 +2,7 @@
 -- struct erase_store and struct erase_column that a statement runs for.
 
 -- The word's patterns (admin/word_pattern.h). The conditions that erase_stores.c supplies refer to them as parts.
--- $anywhere also matches the id of the customer whose address the word is, if that id is searched for.
+-- $anywhere also matches the ids of the customers whose address the word is, if those ids are searched for.
 -- set: erase_patterns $delimited $anywhere
 
 -- chosen: store_table store_key store_endpoint store_unprocessed store_has_content store_source store_cells store_may_match
@@ -34,13 +34,15 @@ hashtext(ROW(:store_key)::text)
 -- Finds a word in one table, and decides what happens to each match.
 --   $unprocessed  include unprocessed rows
 --   $receipts     the selected receipts, as lines of JSON
---   $customers    the keys of the one customer whose own address the word is; or null
---   $id_delimited the pattern of that customer's id; null if the id could mean something else
+--   $customers    the keys of the customers whose own address the word is; or null
+--   $ambiguous    those of them who share the address at their endpoint, and whose other events are kept; or null
+--   $id_delimited the pattern of the others' ids, without any that could mean something else; or null
 --   $horizon      the result of erase_horizon before an earlier scan
 --   $key_hashes   the rows in which that scan may have found the word
 -- :store_xmin is the transaction that wrote the row v. If it is null, the earlier scan is not used.
--- Returns four kinds of row: matches (with endpoint and field), totals for each verdict, batches (with changes and
--- keys) in the order in which they are erased, and the $key_hashes for a later scan (with only keys).
+-- Returns five kinds of row: matches (with endpoint and field), totals for each verdict, batches (with changes and
+-- keys) in the order in which they are erased, the $key_hashes for a later scan (with only keys), and the verdicts that
+-- each customer's records have (with the customer's position in $customers, from 0).
 WITH RECURSIVE selected_keys AS (
   SELECT k.* FROM unnest(string_to_array($receipts, E'\n', '')::jsonb[]) AS batch,
                   jsonb_to_recordset(batch) AS k (provider text, endpoint text, event_id text)
@@ -54,13 +56,14 @@ WITH RECURSIVE selected_keys AS (
           UNION
           SELECT provider, endpoint, event_id FROM webhook_inbox WHERE erased_at IS NOT NULL) AS receipts,
          unnest(ARRAY[concat_ws(' ', provider, endpoint, event_id), 'webhook:' || event_id]) AS name
-), candidates (key, key_hash, endpoint, unprocessed, has_content, source, of_customer, name, treatment, value) AS MATERIALIZED (
+), candidates (key, key_hash, endpoint, unprocessed, has_content, source, customer, name, treatment, value) AS MATERIALIZED (
   -- A row for each column of each record that may contain the word, is the customer's, or derives from an erased receipt.
   -- A row that is unchanged since an earlier scan can contain the word only if it did then. Every UPDATE changes xmin.
   -- The inner SELECT hides the number of hashes, so that PostgreSQL puts them into a hash table however many they are.
   SELECT (SELECT to_jsonb(k.*) FROM (SELECT :store_key) AS k), :erase_key_hash, (:store_endpoint)::text,
          (:store_unprocessed)::boolean, (:store_has_content)::boolean, (:store_source)::text,
-         $customers IS NOT NULL AND (:store_customer)::text = ANY ($customers::text[]), cells.*
+         CASE WHEN $customers IS NOT NULL THEN ($customers::text[])[array_position($customers::text[], (:store_customer)::text)] END,
+         cells.*
     FROM :store_table AS v, LATERAL (VALUES :store_cells) AS cells
    WHERE cells.column3 IS NOT NULL
      AND CASE WHEN (:store_source) IS NOT NULL THEN true
@@ -71,7 +74,7 @@ WITH RECURSIVE selected_keys AS (
 ), nodes AS (
   -- Descends into the JSON members and elements that may contain the word, and notes their paths.
   SELECT key, coalesce(endpoint, source) AS endpoint, unprocessed, has_content,
-         of_customer IS TRUE OR source IS NOT NULL AS is_own, name, treatment,
+         customer IS NOT NULL AND (customer = ANY ($ambiguous::text[])) IS NOT TRUE OR source IS NOT NULL AS is_own, name, treatment,
          -- A short number may be a quantity or an amount, unless it is in a member that is known to hold an id.
          -- A search matches it anywhere, which would be too much for an erasure.
          CASE WHEN $word !~ '^[0-9]{1,6}$' THEN true ELSE name = 'payload' AND $word = ANY (hookonce_words(value)) END AS is_id,
@@ -95,22 +98,26 @@ WITH RECURSIVE selected_keys AS (
               ELSE treatment END AS treatment,
          $is_address OR treatment = 'text' AND is_id
             OR string ~* ('^' || $anywhere || '$')
-               AND (jsonb_typeof(value) = 'string' OR is_id OR field ~* '(customer|user)[._]?(id)?$') AS certain
+               AND (jsonb_typeof(value) = 'string' OR is_id OR field ~* '(customer|user)[._]?(id)?$') AS certain,
+         NULL::text AS customer, NULL::text AS text_with_id
     FROM nodes, LATERAL (SELECT value #>> '{}') AS s (string)
    WHERE CASE WHEN jsonb_typeof(value) IN ('string', 'number') THEN string ~* $delimited END
   UNION ALL
-  SELECT key, source, unprocessed, name, '(event)', name, treatment, true
+  SELECT key, source, unprocessed, name, '(event)', name, treatment, true, NULL, NULL
     FROM candidates WHERE name = 'payload' AND has_content AND source IS NOT NULL
   UNION ALL
-  SELECT key, endpoint, unprocessed, name, '(customer)', name, treatment, true
-    FROM candidates WHERE name = 'payload' AND of_customer
+  SELECT key, endpoint, unprocessed, name,
+         CASE WHEN customer = ANY ($ambiguous::text[])
+              THEN '(customer ' || left(translate(customer::jsonb ->> 2, ',', '_'), 100) || ')' ELSE '(customer)' END,
+         name, treatment, true, customer, NULL
+    FROM candidates WHERE name = 'payload' AND customer IS NOT NULL
   UNION ALL
   -- The customer's id elsewhere. It is removed from texts, but never costs a record its content: that record may be about
   -- somebody else, such as a customer whom this one has referred.
   SELECT key, endpoint, unprocessed, name, coalesce(field, name), 'id:' || name,
          CASE WHEN treatment = 'text' OR treatment = 'label' AND is_own THEN 'text'
               WHEN treatment IN ('content', 'label') THEN 'mention'
-              ELSE 'key' END, true
+              ELSE 'key' END, true, NULL, value #>> '{}'
     FROM nodes
    WHERE NOT (treatment = 'content' AND is_own)
      AND CASE WHEN jsonb_typeof(value) = 'string' THEN value #>> '{}' ~* $id_delimited END
@@ -118,6 +125,7 @@ WITH RECURSIVE selected_keys AS (
   -- The numbers are those of enum erase_verdict.
   SELECT *, CASE WHEN treatment = 'key' THEN 6
                  WHEN treatment = 'mention' THEN 7
+                 WHEN customer = ANY ($ambiguous::text[]) AND named IS NOT TRUE THEN 8
                  WHEN (certain OR named) IS NOT TRUE THEN 4
                  WHEN NOT starts_with(coalesce(endpoint, '') || '/', $endpoint || '/') THEN 2
                  WHEN NOT named AND field <> '(event)' THEN 2
@@ -139,16 +147,21 @@ WITH RECURSIVE selected_keys AS (
     FROM verdicts GROUP BY key
 )
 SELECT verdict, count(DISTINCT key), coalesce(endpoint, '') AS endpoint, field, NULL AS changes, NULL AS keys,
-       0 AS discarded, NULL::bigint AS batch
+       0 AS discarded, NULL::bigint AS customer, NULL::bigint AS batch
   FROM verdicts GROUP BY 1, 3, 4
 UNION ALL
-SELECT verdict, count(*), NULL, NULL, NULL, NULL, count(*) FILTER (WHERE discarded), NULL FROM records GROUP BY verdict
+SELECT verdict, count(*), NULL, NULL, NULL, NULL, count(*) FILTER (WHERE discarded), NULL, NULL FROM records GROUP BY verdict
 UNION ALL
-SELECT 0, count(*), NULL, NULL, changes, jsonb_agg(key)::text, 0, batch
+SELECT 0, count(*), NULL, NULL, changes, jsonb_agg(key)::text, 0, NULL, batch
   FROM (SELECT *, (row_number() OVER (PARTITION BY changes ORDER BY key) - 1) / $batch_rows AS batch FROM records WHERE verdict = 0) AS numbered
  GROUP BY changes, batch
 UNION ALL
-SELECT 0, 0, NULL, NULL, NULL, string_agg(DISTINCT key_hash::text, ' '), 0, NULL FROM candidates HAVING count(*) > 0
+SELECT 0, 0, NULL, NULL, NULL, string_agg(DISTINCT key_hash::text, ' '), 0, NULL, NULL FROM candidates HAVING count(*) > 0
+UNION ALL
+SELECT verdict, 0, NULL, NULL, NULL, NULL, 0, c.n - 1, NULL
+  FROM verdicts, unnest($customers::text[]) WITH ORDINALITY AS c (key, n)
+ WHERE customer = c.key OR strpos(lower(text_with_id), lower(c.key::jsonb ->> 2)) > 0
+ GROUP BY verdict, c.n
  ORDER BY endpoint, verdict, field, changes, batch
 
 -- name: erase_message_source

@@ -130,6 +130,21 @@ enum status word_pattern_init(struct word_pattern *pattern, const char *word)
     return buf_failed(&pattern->anywhere) || buf_failed(&pattern->delimited) ? ST_NOMEM : ST_OK;
 }
 
+enum status word_pattern_init_ids(struct word_pattern *pattern, const char *const *ids,
+                                  size_t count)
+{
+    buf_init(&pattern->anywhere, PATTERN_MAX);
+    buf_init(&pattern->delimited, PATTERN_MAX);
+    for (size_t i = 0; i < count; i++) {
+        buf_text(&pattern->anywhere, i == 0 ? "(?:" : "|");
+        add_word(&pattern->anywhere, ids[i], false);
+    }
+    buf_text(&pattern->anywhere, ")");
+    TRY(buf_status(&pattern->anywhere, ST_TOO_LARGE));
+    buf_format(&pattern->delimited, "(%s)%s%s", before_word, pattern->anywhere.data, after_word);
+    return buf_status(&pattern->delimited, ST_TOO_LARGE);
+}
+
 void word_pattern_release(struct word_pattern *pattern)
 {
     buf_release(&pattern->anywhere);

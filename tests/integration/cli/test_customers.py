@@ -5,6 +5,7 @@ import io
 import json
 import pathlib
 import re
+import shlex
 import subprocess
 
 import hook
@@ -55,6 +56,14 @@ class Customers(Case):
         self.stripe("kim_intent", "payment_intent.succeeded", id="pi_1", customer="cus_1")
         self.stripe("kim_expanded", "charge.succeeded", id="ch_1", customer={"id": "cus_1"})
 
+    def paddle(self):
+        self.event("paddle", "paddle_customer", "customer.created", {"data": {"id": "ctm_1", "email": KIM}})
+        self.event("paddle", "paddle_payment", "transaction.paid", {"data": {"id": "txn_1", "customer_id": "ctm_1"}})
+
+    def advised(self, said):
+        """Returns the arguments of each command that erase has printed."""
+        return [shlex.split(arguments) for arguments in re.findall(r"(?m)^  .*hookonce erase (.*)", said)]
+
     def exported(self, word):
         return sorted(json.loads(line)["event_id"] for line in self.ok("export", "--search", word).splitlines())
 
@@ -100,15 +109,42 @@ class Following(Customers):
         self.stripe("twin_invoice", "invoice.paid", id="in_2", customer="cus_2", customer_email=KIM)
         self.stripe("twin_intent", "payment_intent.succeeded", id="pi_2", customer="cus_2")
         self.assertEqual(len(self.find(KIM)), 5)
-        self.assertRegex(self.ok("erase", KIM, "--yes"), r"(?s)Several customers.*cus_1\n.*cus_2\n.*\n2 erased")
+        self.stripe("triplet", "customer.created", id="cus_3", email=KIM)
+        self.paddle()
+        self.assertRegex(self.ok("erase", KIM, "--dry-run"), r"\(customer cus_1\) +2 +keep: several customers\n(?s:.*)\n3 would remain")
+        said = self.ok("erase", KIM, "--yes")
+        self.assertRegex(said, r"(?s)Several customers.*ctm_1 +include\n.*cus_1 +keep.*cus_2 +keep.*\n5 erased\n3 remaining\n  3 of customers who share")
         self.assertEqual(self.intact(), ["kim_expanded", "kim_intent", "twin_intent"])
+        self.assertEqual(self.advised(said), [["cus_1"], ["cus_2"]])
+        for arguments in self.advised(said):
+            self.assertIn("\n0 remaining", self.ok("erase", "--yes", *arguments))
+        self.assertEqual(self.intact(), [])
+
+    def test_several_customers_whose_ids_are_numbers(self):
+        for number in 57, 58:
+            self.event("woocommerce", "customer_%d" % number, "customer.created", {"id": number, "email": KIM})
+            self.event("woocommerce", "order_of_%d" % number, "order.created", {"id": 9, "customer_id": number})
+        self.event("woocommerce", "other_shop", "order.created", {"id": 9, "customer_id": 57}, endpoint="blog")
+        self.ok("erase", KIM, "--yes", "--field", "(customer 58)")
+        self.assertEqual(self.intact(), ["customer_57", "order_of_57", "other_shop"])
+        self.event("woocommerce", "customer_59", "customer.created", {"id": 59, "email": KIM})
+        arguments, = self.advised(self.ok("erase", KIM, "--yes"))
+        self.ok("erase", "--yes", *arguments)
+        self.assertEqual(self.intact(), ["other_shop"])
+
+    def test_one_person_at_two_providers(self):
+        self.kim()
+        self.paddle()
+        self.stripe("lee", "charge.succeeded", {"last_error": "not ctm_1, cus_1 or cus_11"}, id="ch_2", customer="cus_11")
+        said = self.ok("erase", KIM, "--yes")
+        self.assertRegex(said, r"(?s)^The address is this customer's.*ctm_1\n.*cus_1\n.*\n6 erased\n0 remaining\n$")
+        self.assertEqual(self.db.sql("SELECT event_id, last_error FROM webhook_inbox WHERE payload <> '{}'"),
+                         [("lee", "not [erased], [erased] or cus_11")])
 
     @hook.long
     def test_an_endpoint_limits_the_customers(self):
         self.kim()
-        self.event("paddle", "paddle_customer", "customer.created", {"data": {"id": "ctm_1", "email": KIM}})
-        self.event("paddle", "paddle_payment", "transaction.paid", {"data": {"id": "txn_1", "customer_id": "ctm_1"}})
-        self.assertIn("Several customers", self.ok("erase", KIM, "--dry-run"))
+        self.paddle()
         self.ok("erase", KIM, "--yes", "--endpoint", "paddle")
         self.assertEqual(self.intact(), ["kim_customer", "kim_expanded", "kim_intent"])
 
@@ -138,7 +174,10 @@ class Following(Customers):
     def test_an_unprocessed_event_is_kept_and_counted(self):
         self.kim()
         self.stripe("waiting", "charge.succeeded", {"processed_at": None}, id="ch_2", customer="cus_1")
-        self.assertRegex(self.ok("erase", KIM, "--yes"), "3 erased\n1 remaining\n  1 not processed.*\n.*repeat erase with the id above")
+        self.paddle()
+        said = self.ok("erase", KIM, "--yes")
+        self.assertRegex(said, "5 erased\n1 remaining\n  1 not processed.*\n.*repeat erase with the id too")
+        self.assertEqual(self.advised(said), [["cus_1"]])
         self.assertEqual(self.intact(), ["waiting"])
 
     @hook.slow
