@@ -77,8 +77,7 @@ static const struct status_row rows[ST_COUNT] = {
                          false},
 
     [ST_DB_DOWN] = {"database_unavailable", "the database cannot be reached", 503, EXIT_DB, true},
-    [ST_DB_DENIED] = {"database_unavailable", "the database rejected the login", 503, EXIT_DB,
-                      false},
+    [ST_DB_DENIED] = {"database_unavailable", "the database cannot be opened", 503, EXIT_DB, false},
     [ST_DB_LOST] = {"database_lost", "the connection to the database was lost", 503, EXIT_DB, true},
     [ST_DB_RETRY] = {"database_conflict", "conflict with a concurrent transaction", 503, EXIT_DB,
                      true},

@@ -220,6 +220,12 @@ class Logins(unittest.TestCase):
                     self.assertEqual(count, 1, a)
                     self.assertIn(state, a.log)
 
+    def test_a_missing_database_is_not_blamed_on_the_login(self):
+        url = "host=%s/sock port=%d user=postgres dbname=absent" % (self.dir, self.port)
+        run = subprocess.run([hook.OPERATOR, "list", "--database", url], env=hook.environment(), capture_output=True, text=True)
+        self.assertRegex(run.stderr, 'the database cannot be opened: .*database "absent" does not exist')
+        self.assertNotIn("login", run.stderr)
+
     @hook.long
     def test_system_cas(self):
         """They are trusted only with the host name checked, and never in place of the user's own file."""
