@@ -233,6 +233,7 @@ static const struct {
     [REMEDY_OUTBOX_RETRY] = {.is_button = true, .action = BUTTON_OUTBOX_RETRY},
     [REMEDY_OUTBOX_SKIP] = {.is_button = true, .action = BUTTON_OUTBOX_SKIP},
     [REMEDY_RESUME] = {.is_button = true, .action = BUTTON_RESUME},
+    [REMEDY_RESUME_RESTORED] = {.is_button = true, .action = BUTTON_RESUME},
     [REMEDY_RESUME_ENDPOINT] = {.is_button = true, .action = BUTTON_UNPAUSE},
     [REMEDY_DOCTOR] = {.label = "Run checks", .link = "setup?all", .value = "1"},
     [REMEDY_CONFIG] = {.label = "Run checks", .link = "setup?all", .value = "1"},

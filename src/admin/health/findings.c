@@ -159,6 +159,7 @@ static const struct {
     [REMEDY_SINK_SKIP] = {"outbox skip --sink ", SUBJECT, "", "forward skip --forward "},
     [REMEDY_SINK_REPLAY] = {"outbox replay --sink ", SUBJECT, " --state ignored"},
     [REMEDY_RESUME] = {"outbox resume ", SUBJECT, "", "forward resume "},
+    [REMEDY_RESUME_RESTORED] = {"backup resume", NO_ARGUMENT, ""},
     [REMEDY_RESUME_ENDPOINT] = {"resume ", SUBJECT, ""},
 };
 
