@@ -47,6 +47,15 @@ bool reconcile_supports(const struct conf_endpoint *endpoint)
     return find_provider(endpoint) != NULL;
 }
 
+const char *reconcile_missing_api(const struct conf_endpoint *endpoint)
+{
+    const struct reconcile_provider *p = find_provider(endpoint);
+
+    return p != NULL && p->api == NULL && endpoint->api == NULL
+               ? "https://api.github.com/repos/OWNER/REPO/hooks/ID"
+               : NULL;
+}
+
 int reconcile_listed_days_max(void)
 {
     int days = 0;
@@ -73,7 +82,7 @@ bool reconcile_configured(const struct conf_endpoint *endpoint, char error[RECON
     api = endpoint->api != NULL ? endpoint->api : p->api;
     if (api == NULL) {
         problem = "the endpoint has no api: add api = ";
-        url = "https://api.github.com/repos/OWNER/REPO/hooks/ID";
+        url = reconcile_missing_api(endpoint);
     } else if (key == NULL && endpoint->has_tenants) {
         problem =
             "the tenant has no usable api_key: it must be in a private file that is not empty, named by api_key = file:/DIRECTORY/{tenant}.key";

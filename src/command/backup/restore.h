@@ -16,9 +16,15 @@
 /* How the events of an endpoint can be fetched again. */
 enum recovery {
     RECOVERY_NONE,
-    RECOVERY_NEEDS_KEY,
     RECOVERY_RECONCILE,
     RECOVERY_UNSAFE /* a front has passed some of them to the route */
+};
+
+struct restore_section {
+    char name[CONF_NAME_MAX + 1];
+    enum recovery recovery;
+    char missing_keys[128]; /* that reconcile needs, as prose; may be "" */
+    bool has_tenants;
 };
 
 /* What the configuration's user has found out. */
@@ -28,11 +34,7 @@ struct restore_site {
     char started[BACKUP_NAME_MAX]; /* identifies the server; "": the login has failed */
     int64_t keep_receipts;         /* in seconds */
     char endpoints[RESTORE_ENDPOINTS_MAX], sinks[RESTORE_SINKS_MAX];
-    struct {
-        char name[CONF_NAME_MAX + 1]; /* "" after the last */
-        enum recovery recovery;
-        bool has_tenants;
-    } sections[CONF_ENDPOINTS_MAX];
+    struct restore_section sections[CONF_ENDPOINTS_MAX]; /* the name is "" after the last */
 };
 
 /* The last restore, as it is saved before the renaming. Only that renaming makes copy_id the id of

@@ -28,7 +28,9 @@ SELECT current_database(), session_user, current_setting('port'), encode(timesta
 
 -- name: restore_end_period
 -- The former database has taken events until the renaming, which was later than the opening of the reviews.
-UPDATE webhook_reviews SET detail = detail || jsonb_build_object('until', date_trunc('second', now()))
+UPDATE webhook_reviews SET detail = detail || jsonb_build_object(
+       'until', date_trunc('second', now()),
+       'error', regexp_replace(detail ->> 'error', '(?<=restore at )[^ ]+', to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')))
  WHERE reason = $reason AND resolved_at IS NULL
 
 
@@ -243,7 +245,9 @@ SELECT concat_ws('  ', to_char(e.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS
  ORDER BY e.id
 
 -- name: restore_reviews
-SELECT r.id, r.endpoint, to_char((r.detail ->> 'from')::timestamptz AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), r.detail ? 'had_no_event'
+SELECT r.id, r.endpoint, to_char((r.detail ->> 'from')::timestamptz AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
+       to_char(coalesce((r.detail ->> 'until')::timestamptz, r.created_at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
+       r.detail ? 'had_no_event'
   FROM %I.webhook_reviews AS r WHERE r.reason = $reason AND r.resolved_at IS NULL ORDER BY r.endpoint
 
 -- name: restore_own_pauses

@@ -143,54 +143,69 @@ static void print_command(const char *program, const char *start, const char *wo
 }
 
 /* A section with tenants cannot be reconciled as a whole. */
-static enum recovery recovery_of(const struct restore_site *site, const char *endpoint)
+static const struct restore_section *section_of(const struct restore_site *site,
+                                                const char *endpoint)
 {
+    static const struct restore_section unknown = {.recovery = RECOVERY_NONE};
+
     for (size_t i = 0; i < ARRAY_LEN(site->sections) && site->sections[i].name[0] != '\0'; i++) {
         if (tenant_same_section(site->sections[i].name, endpoint) &&
             site->sections[i].has_tenants == (tenant_of(endpoint) != NULL))
-            return site->sections[i].recovery;
+            return &site->sections[i];
     }
-    return RECOVERY_NONE;
+    return &unknown;
 }
 
-enum { REVIEW, ENDPOINT, SINCE, HAD_NO_EVENT };
+enum { REVIEW, ENDPOINT, SINCE, UNTIL, HAD_NO_EVENT };
+
+static void print_reconcile(const struct db_rows *reviews, int row)
+{
+    char options[TEXT_MAX];
+
+    snprintf(options, sizeof(options), " --all %s %s",
+             db_true(reviews, row, HAD_NO_EVENT) ? "--from" : "--since",
+             db_value(reviews, row, SINCE));
+    print_command(cmd_program(), "reconcile ", db_value(reviews, row, ENDPOINT), options);
+}
 
 static void print_recovery(struct report *t, const struct db_rows *reviews, int row)
 {
-    const char *endpoint = db_value(reviews, row, ENDPOINT), *since = db_value(reviews, row, SINCE);
-    const enum recovery recovery = recovery_of(&t->r->site, endpoint);
-    char name[CONF_ENDPOINT_MAX + 1], text[TEXT_MAX];
+    const char *endpoint = db_value(reviews, row, ENDPOINT), *since = db_value(reviews, row, SINCE),
+               *review = db_value(reviews, row, REVIEW);
+    const struct restore_section *section = section_of(&t->r->site, endpoint);
+    const bool can_fetch = section->recovery == RECOVERY_RECONCILE && since != NULL;
+    char name[CONF_ENDPOINT_MAX + 1], period[2 * TEXT_TIME_MAX + 16], text[TEXT_MAX];
 
     text_clean(name, sizeof(name), endpoint, sizeof(name), 0);
-    if (recovery == RECOVERY_UNSAFE) {
+    snprintf(period, sizeof(period), "%s%s until %s", since != NULL ? " from " : "",
+             since != NULL ? since : "", db_value(reviews, row, UNTIL));
+    if (section->recovery == RECOVERY_UNSAFE) {
         snprintf(text, sizeof(text),
-                 "Check which events of %s%s%s your application lacks. Do not fetch them all, "
+                 "Check which events of %s%s your application lacks. Do not fetch them all, "
                  "because the front has passed some to the route. Then resolve the review:",
-                 name, since != NULL ? " since " : "", since != NULL ? since : "");
+                 name, period);
         print_step(t, text);
-        print_command(cmd_program(), "review resolve ", db_value(reviews, row, REVIEW),
-                      " --note checked");
+        print_command(cmd_program(), "review resolve ", review, " --note checked");
         return;
     }
-    if (recovery == RECOVERY_NONE || since == NULL) {
+    if (can_fetch && section->missing_keys[0] == '\0') {
         snprintf(text, sizeof(text),
-                 "Have the provider of %s resend its events%s%s, which hookonce cannot fetch. Then "
-                 "resolve the review:",
-                 name, since != NULL ? " since " : "", since != NULL ? since : "");
+                 "Fetch the events that %s lacks, which resolves its review:", name);
         print_step(t, text);
-        print_command(cmd_program(), "review resolve ", db_value(reviews, row, REVIEW),
-                      " --note resent");
+        print_reconcile(reviews, row);
         return;
     }
-    snprintf(text, sizeof(text), "%s the events that %s lacks, which resolves its review:",
-             recovery == RECOVERY_NEEDS_KEY
-                 ? "Add api_key = file:/PATH to the endpoint in " BACKUP_CONF ". Then fetch"
-                 : "Fetch",
-             name);
+    snprintf(text, sizeof(text),
+             "Have the provider of %s resend its events%s%s. Then resolve the review:", name,
+             period, can_fetch ? "" : ", which hookonce cannot fetch");
     print_step(t, text);
-    snprintf(text, sizeof(text), " --all %s %s",
-             db_true(reviews, row, HAD_NO_EVENT) ? "--from" : "--since", since);
-    print_command(cmd_program(), "reconcile ", endpoint, text);
+    print_command(cmd_program(), "review resolve ", review, " --note resent");
+    if (can_fetch) {
+        printf("   Or add %s to the endpoint in " BACKUP_CONF
+               ", and fetch them, which resolves the review:\n",
+               section->missing_keys);
+        print_reconcile(reviews, row);
+    }
 }
 
 static void print_former_steps(struct report *t)
@@ -204,12 +219,26 @@ static void print_former_steps(struct report *t)
             "   To send them from the former database, see \"Recover events without reconcile\" in %s\n",
             installed_guide(RESTORE_GUIDE, guide));
     }
-    if (t->erased > 0 || t->actions > 0)
-        print_step(t, "Repeat the skips and erasures that are listed above. The pauses that were "
-                      "in force are kept.");
-    else if (!t->is_whole)
-        print_step(t, "Repeat any skip, pause or erase since the dump. hookonce has no record of "
-                      "them.");
+    if (!t->is_whole)
+        print_step(
+            t,
+            "Repeat any skip, pause or erase --unprocessed since the dump. hookonce may have no record of them.");
+    else if (t->actions > 0)
+        print_step(
+            t,
+            "Repeat any skip or erase --unprocessed that is listed above. The pauses that were in force are kept.");
+}
+
+/* erase keeps an event until it is sent, so this step follows the end of the pauses. */
+static void print_erasure_step(struct report *t)
+{
+    if (t->is_whole && t->erased == 0 && t->actions == 0)
+        return;
+    print_step(
+        t,
+        "Once the missing events have arrived and been sent, repeat every erase since the dump, and any command that it prints.");
+    puts(
+        "   While it reports records as \"not processed or sent yet\", wait and run it again, or the new dump will have them.");
 }
 
 static enum status print_steps(struct report *t)
@@ -233,6 +262,7 @@ static enum status print_steps(struct report *t)
             "   A route with marks, such as those of once(), skips those events. Any other applies them twice, so first read \"Before you resume\" in %s\n",
             installed_guide(RESTORE_GUIDE, guide));
     }
+    print_erasure_step(t);
     print_step(t, "Take a new dump:");
     print_command(cmd_program(), "backup run", NULL, "");
     if (t->has_former) {

@@ -32,7 +32,17 @@ static enum recovery recovery_of(const struct conf_endpoint *e)
         return RECOVERY_UNSAFE;
     if (e->policy.scheme == NULL || !reconcile_supports(e))
         return RECOVERY_NONE;
-    return e->written_key.count > 0 ? RECOVERY_RECONCILE : RECOVERY_NEEDS_KEY;
+    return RECOVERY_RECONCILE;
+}
+
+static void name_missing_keys(const struct conf_endpoint *e, struct restore_section *section)
+{
+    const char *api = reconcile_missing_api(e);
+    const bool lacks_key = e->written_key.count == 0;
+
+    snprintf(section->missing_keys, sizeof(section->missing_keys), "%s%s%s%s",
+             lacks_key ? "api_key = file:/PATH" : "", lacks_key && api != NULL ? " and " : "",
+             api != NULL ? "api = " : "", api != NULL ? api : "");
 }
 
 static void read_sections(const struct conf *conf, struct restore_site *site)
@@ -44,6 +54,8 @@ static void read_sections(const struct conf *conf, struct restore_site *site)
                  conf->endpoints[i].name);
         site->sections[i].recovery = recovery_of(&conf->endpoints[i]);
         site->sections[i].has_tenants = conf->endpoints[i].has_tenants;
+        if (site->sections[i].recovery == RECOVERY_RECONCILE)
+            name_missing_keys(&conf->endpoints[i], &site->sections[i]);
     }
 }
 

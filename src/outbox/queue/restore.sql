@@ -69,7 +69,8 @@ WITH origin AS (
   INSERT INTO webhook_reviews AS r (provider, endpoint, event_id, reason, detail)
   SELECT p.provider, p.endpoint, 'restore', $reason, jsonb_strip_nulls(jsonb_build_object(
          'from', p.since, 'until', date_trunc('second', now()),
-         'error', coalesce('events from ' || utc || ' until', 'any events from before') || ' the restore may be missing',
+         'error', coalesce('events from ' || utc || ' until', 'any events from before') || ' the restore at '
+                  || to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') || ' may be missing',
          'advice', CASE WHEN p.has_front THEN 'the route may have had them from the front: check which the application lacks, and resolve this review'
                         ELSE coalesce('run hookonce ' || command || ', or ', '') || 'have the provider resend them and resolve this review' END,
          'had_no_event', nullif(NOT p.was_in_use, false)))
