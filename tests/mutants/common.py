@@ -4,7 +4,7 @@ MUTANTS = {
     1: (
         ("a failed effect is answered 200", [("src/common/status.c", "\"an SQL statement failed\", 500", "\"an SQL statement failed\", 200")],
          ["receive/test_cgi.py::Answers::test_database_errors"]),
-        ("who is not let in asks again and again", [("src/common/status.c", "cannot be opened\", 503, EXIT_DB,\n                      false", "cannot be opened\", 503, EXIT_DB,\n                      true")],
+        ("who is not let in asks again and again", [("src/common/status.c", "cannot be opened\", 503, EXIT_DB, false", "cannot be opened\", 503, EXIT_DB, true")],
          ["database/test_connections.py::Availability::test_not_let_in"]),
     ),
     5: (

@@ -67,6 +67,15 @@ class Gap(Dispatch):
         self.run_("review", "resolve", self.db.one("SELECT id FROM webhook_reviews WHERE endpoint = 'new'"), "--note", "resent")
         self.assertNotIn("restore_gap", self.run_("causes", code=None))
 
+    def test_what_the_operator_is_told(self):
+        """The review has both ends of the period, and one command ends the restore's pauses."""
+        self.restore()
+        self.run_("migrate", "--restored", "--pause")
+        self.assertRegex(self.run_("review", "--reason", "restore_gap"), r"events from \S+Z until the restore at \S+Z may be missing")
+        self.assertRegex(self.run_("causes", code=None), r"\[sink_paused\].*\n.*hookonce backup resume\n")
+        self.run_("outbox", "pause", "crm")
+        self.assertRegex(self.run_("causes", code=None), r"\[sink_paused\].*\n.*hookonce outbox resume crm\n")
+
     @hook.slow
     def test_a_default_run_goes_back_to_it(self):
         self.db.sql("UPDATE webhook_inbox SET received_at = received_at - interval '5 days', processed_at = received_at - interval '5 days'")

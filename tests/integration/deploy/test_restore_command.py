@@ -377,10 +377,39 @@ class Details(Site):
         """The route has had the events that hookonce did not take, so nothing advises fetching them."""
         self.conf.write_text(self.conf.read_text().replace("[endpoint billing]\n", "[endpoint billing]\nrule = front\n"))
         report = self.restore()
-        self.assertRegex(report, r"Check which events of billing since \d{4}.*\n +sudo hookonce review resolve")
+        self.assertRegex(report, r"Check which events of billing from \S+Z until \S+Z .*\n +sudo hookonce review resolve")
         advice = self.sql("SELECT detail ->> 'advice' FROM webhook_reviews WHERE reason = 'restore_gap' AND endpoint = 'billing'")
         self.assertIn("from the front", advice)
         self.assertNotIn("reconcile billing", report + advice)
+
+    def test_an_erased_customer_is_not_in_the_new_dump(self):
+        """The dump has one of the erased events, and reconcile fetches the other again."""
+        erase = "hookonce erase --yes cus_evt_dumped; hookonce erase --yes cus_evt_after"
+        self.host.run(erase)
+        self.drop()
+        self.host.path("/var/api/v1/events").write_text(json.dumps({"has_more": False, "data": [self.events["evt_after"]]}))
+        for step in re.findall(r"(?m)^     sudo .*|repeat every erase", self.restore()):
+            if step.startswith("repeat"):
+                hook.wait_for(lambda: self.drain() or not json.loads(self.host.run("hookonce forward list --json 2>/dev/null")), 60, "the forwards")
+                self.assertEqual(self.host.run(erase).count("\n0 remaining"), 2)
+            else:
+                self.host.run("cd /; " + step)
+        content = self.host.run("pg_restore -f - %s/latest.dump" % DUMPS)
+        self.assertIn("evt_after", content)
+        self.assertNotRegex(content, "cus_evt_|" + b"cus_evt_".hex())
+
+    def test_without_an_api_key(self):
+        """Each such endpoint gets both ways, and the review has the same period."""
+        self.conf.write_text(self.conf.read_text() + "".join(
+            "[endpoint %s]\npath = /hookonce/%s\nprovider = %s\nsecret = file:/etc/hookonce.billing.secret\n" % (name, name, name)
+            for name in ("github", "paddle")))
+        report = self.restore()
+        for name, keys in ("github", r"api_key = file:/PATH and api = https://api.github.com/\S+"), ("paddle", "api_key = file:/PATH"):
+            (since, until, resolve), = re.findall(r"provider of %s resend its events from (\S+Z) until (\S+Z)\. .*\n +(sudo .* review resolve \d+ .*)\n"
+                                                  r" +Or add %s to .*\n +sudo hookonce reconcile %s " % (name, keys, name), report)
+            self.assertRegex(self.host.run("hookonce review"), "%s .* from %s until the restore at %s" % (name, since, until))
+            self.host.run(resolve)
+            self.assertNotIn(name, self.host.run("hookonce review --reason restore_gap"))
 
     def test_a_truncated_dump(self):
         self.host.run("head -c -2000 %s/latest.dump >%s/cut.dump" % (DUMPS, DUMPS))
