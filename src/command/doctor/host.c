@@ -287,6 +287,11 @@ static void check_alert_state(struct doctor *d, const struct conf *conf)
         doctor_report(d, DOCTOR_NOTE, "alerts",
                       "never run on this host: if that lasts for two minutes, check that cron is "
                       "running, and that " SETUP_CRON_FILE " has the job for alerts");
+    else if (state.ran_at == 0 && service_has_systemd() &&
+             !service_is_stopped("hookonce-alerts.timer")) /* without D-Bus, only root may ask */
+        doctor_report(d, DOCTOR_NOTE, "alerts",
+                      "not run yet: if that lasts for two minutes, check that "
+                      "hookonce-alerts.timer is active");
     else if (state.ran_at == 0)
         doctor_report(
             d, DOCTOR_NOTE, "alerts",

@@ -46,6 +46,19 @@ class Doctor(hook.Case):
         self.assertRegex(people.stdout, r"(?m)^ok +tables +schema version \d+$")
 
     @hook.long
+    def test_the_timer_of_alerts_that_have_not_run(self):
+        """Without D-Bus, systemctl fails and prints no state for any user but root."""
+        self.write(ENDPOINT + "[alerts]\ncommand = true\nstate = %s/alerts" % self.dir)
+        under_systemd = "unshare", "-rm", "sh", "-ec", 'mount -t tmpfs tmpfs /run; mkdir -p /run/systemd/system; exec "$@"', "sh"
+        systemctl = os.path.join(self.dir, "systemctl")
+        for script, words in (("echo active", "timer is active, so check again"), ("exit 1", "not run yet: if that lasts"),
+                              ("echo inactive; exit 3", "or enable hookonce-alerts.timer")):
+            with open(systemctl, "w") as file:
+                file.write("#!/bin/sh\n" + script)
+            os.chmod(systemctl, 0o755)
+            self.assertIn(words, self.hookonce("doctor", code=None, wrap=under_systemd, PATH=self.dir + ":" + os.environ["PATH"]).stdout)
+
+    @hook.long
     def test_configuration(self):
         """A mistake, an open file, a secret that cannot be the provider's, and one that only the web server has."""
         self.write("nonsense\n")
