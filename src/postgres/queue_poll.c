@@ -198,6 +198,9 @@ static enum status queue_poll(const struct queue *q)
 enum status queue_run(const struct queue *q)
 {
     TRY(q->drain ? queue_drain(q, NULL) : queue_poll(q));
-    queue_leave(q); /* not after a failure, which must stay: the heartbeat expires then */
+    if (!q->drain && queue_continues(q) && !stop_requested())
+        heartbeat_pause(q, 0); /* a process that only reloads is still running */
+    else
+        queue_leave(q); /* not after a failure, which must stay: the heartbeat expires then */
     return ST_OK;
 }

@@ -23,6 +23,8 @@ struct queue_state {
  * upkeep and a sweep if they are due. *worked: the next step may find more work. */
 enum status queue_step(const struct queue *q, struct queue_state *state, bool look,
                        bool *worked) MUST_CHECK;
+/* Returns whether another loop follows this one, as after a reload. */
+bool queue_continues(const struct queue *q);
 /* Completes the work that the steps have begun. */
 void queue_finish(const struct queue *q);
 /* Returns whether the loop must end. */

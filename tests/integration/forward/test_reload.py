@@ -57,6 +57,23 @@ class Case(Forward):
 
 class Reload(Case):
     @hook.long
+    def test_a_reload_records_no_exit(self):
+        self.db.sql("""CREATE TABLE exits (queue text);
+                       CREATE FUNCTION note_exit() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO exits VALUES (NEW.queue); RETURN NULL; END';
+                       CREATE TRIGGER note_exit AFTER INSERT OR UPDATE ON webhook_workers
+                          FOR EACH ROW WHEN (NEW.alive_until <= NEW.seen_at) EXECUTE FUNCTION note_exit()""")
+        self.addCleanup(self.db.sql, "DROP FUNCTION note_exit CASCADE; DROP TABLE exits")
+        for command, queue in ("worker", "receipts"), ("dispatch", "messages"):
+            self.write_conf(STRIPE + self.to("/old"))
+            process = self.daemon(command)
+            self.wait(lambda: self.db.count("webhook_workers", "queue = '%s'" % queue))
+            self.edit(STRIPE + self.to("/new"))
+            self.assertEqual(self.db.count("exits", "queue = '%s'" % queue), 0)
+            process.terminate()
+            process.wait(hook.PATIENCE)
+            self.assertEqual(self.db.count("exits", "queue = '%s'" % queue), 1)
+
+    @hook.long
     def test_forwards_come_and_go(self):
         self.write_conf(STRIPE)
         process = self.daemon("dispatch")
