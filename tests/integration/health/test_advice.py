@@ -53,6 +53,10 @@ class MissingPrograms(health_case.Case):
         self.age("1 hour", "webhook_inbox", "available_at")
         self.assertIn("may affect", " ".join(self.page("endpoint?name=billing", env=self.env).texts))
 
+    def test_status_says_that_its_counts_can_be_late(self):
+        self.pay()
+        self.assertRegex(self.ok("status"), r"last event .*\n  billing .*\n  \(responders report once a minute")
+
     def test_reconcile_needs_an_api_key(self):
         self.responses(503, "database_unavailable", "2 days", "2 days")
         self.assertNotIn("api_key", self.findings()[0]["advice"])
