@@ -38,12 +38,16 @@ static enum status advance(struct db *db, const struct conf_endpoint *e)
     TRY(check(db, e, &is_due));
     if (!is_due)
         return ST_OK;
-    if (rotation_expire(e, error))
+    if (rotation_expire(e, error)) {
         log_say("the old secret of endpoint %s has expired", e->name);
-    else
-        log_say("the old secret of endpoint %s cannot expire: %s", e->name, error);
+        return db_transaction(
+            db, &limits,
+            SQL(rotation_note_expiry, .endpoint = TEXT(e->name), .rotation = INT(e->rotation.id)),
+            NULL);
+    }
+    log_say("the old secret of endpoint %s cannot expire: %s", e->name, error);
     return db_transaction(db, &limits,
-                          SQL(rotation_note_expiry, .endpoint = TEXT(e->name),
+                          SQL(rotation_note_error, .endpoint = TEXT(e->name),
                               .rotation = INT(e->rotation.id), .error = TEXT(error)),
                           NULL);
 }

@@ -1,6 +1,5 @@
--- name: rotation_check
--- Notes what the new receipts say about a rotation, and returns whether its old secrets are due to expire. $sinks names the
--- forwards that it waits for, separated by spaces. Events that hookonce has signed itself prove nothing about the provider.
+-- part: rotation_receipts
+-- The receipts since a rotation's last check. Events that hookonce has signed itself prove nothing about the provider.
 -- The periods overlap, because a receipt is committed some time after its received_at. Two hours suffice for an hourly
 -- cron job, and bound the cost on a busy site.
 WITH known AS (
@@ -12,6 +11,11 @@ WITH known AS (
    WHERE w.received_at > greatest((SELECT checked_at - interval '5 minutes' FROM known), now() - interval '2 hours')
      AND w.endpoint = $endpoint AND NOT w.test AND (SELECT verified_at FROM known) IS NULL
 )
+
+-- name: rotation_check
+-- Notes what the new receipts say about a rotation, and returns whether its old secrets are due to expire. $sinks names the
+-- forwards that it waits for, separated by spaces.
+-- include: rotation_receipts
 INSERT INTO hookonce_rotations AS r (endpoint, rotation, started_at, verified_at, old_used_at)
 SELECT $endpoint, $rotation, coalesce((SELECT started_at FROM known), now()), min(received_at) FILTER (WHERE is_new),
        greatest((SELECT old_used_at FROM known), max(received_at) FILTER (WHERE is_old))
@@ -25,5 +29,14 @@ RETURNING verified_at IS NOT NULL AND
           string_to_array($sinks, ' ') <@ ARRAY(SELECT sink FROM hookonce_secret_tests WHERE rotation = $rotation AND accepted)
 
 -- name: rotation_note_expiry
-UPDATE hookonce_rotations SET error = nullif($error, ''), expired_at = CASE WHEN $error = '' THEN coalesce(expired_at, now()) END
- WHERE endpoint = $endpoint AND rotation = $rotation
+-- Only the first process to note an expiry adds it to the audit log.
+WITH expired AS (
+  UPDATE hookonce_rotations SET error = NULL, expired_at = now()
+   WHERE endpoint = $endpoint AND rotation = $rotation AND expired_at IS NULL
+  RETURNING endpoint
+)
+INSERT INTO hookonce_actions (who, command, changed, note)
+SELECT 'hookonce', 'rotate ' || endpoint, 1, 'the old secret has expired' FROM expired
+
+-- name: rotation_note_error
+UPDATE hookonce_rotations SET error = $error, expired_at = NULL WHERE endpoint = $endpoint AND rotation = $rotation

@@ -1,5 +1,5 @@
 /* hookonce rotate: gives an endpoint a new secret, and keeps the previous one as old_secret
- * (conf/rotation.h). It only writes files, so it also works while the database is down. Each step
+ * (conf/rotation.h). It changes only files, so it also works while the database is down. Each step
  * leaves the previous secret valid, and the command can be repeated after a kill. */
 #include "setup.h"
 
@@ -11,6 +11,7 @@
 #include "conf/paste_error.h"
 #include "conf/placeholder.h"
 #include "provider/credential.h"
+#include "rotate_database.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -34,6 +35,7 @@ struct rotate {
     struct setup setup; /* has the new secret, if there is one */
     const struct conf_endpoint *endpoint;
     bool revokes;
+    bool has_changed;         /* the configuration has been written */
     char path[CONF_PATH_MAX]; /* setup's file for the endpoint's secret */
     char copy[CONF_PATH_MAX]; /* has the secret that is replaced */
 };
@@ -154,7 +156,7 @@ static void add_secret_lines(const struct rotate *r, struct buf *out)
 }
 
 /* replaces: the endpoint gets a new secret. Otherwise only old ones are removed. */
-static enum status write_conf(const struct rotate *r, bool replaces)
+static enum status write_conf(struct rotate *r, bool replaces)
 {
     SCOPED(buf) old = SECRET_BUF(TEXT_MAX), text = SECRET_BUF(TEXT_MAX);
     const char *at, *end;
@@ -168,6 +170,7 @@ static enum status write_conf(const struct rotate *r, bool replaces)
         else if (!removes_line(r, line))
             buf_add(&text, at, (size_t)(end - at));
     }
+    r->has_changed = true;
     return setup_write_conf(&r->setup, &text);
 }
 
@@ -224,7 +227,28 @@ static void print_next_steps(const struct rotate *r)
     printf("Until then, %s causes says what is missing.\n", cmd_program());
 }
 
-static enum status revoke_old_secrets(const struct rotate *r)
+/* is_new: the command also gives the endpoint its secret, which nothing can have tested. With --yes
+ * nothing waits for the database, because a secret may have leaked. */
+static enum status confirm_revocation(struct command *c, const struct conf_endpoint *e, bool is_new)
+{
+    if (!is_new && (e->rotation.state == ROTATION_NONE || (!c->yes && rotate_is_proven(c, e))))
+        return ST_OK;
+    printf("%sIf the new secret is mistyped, or the provider does not use it yet, every\n"
+           "delivery to %s gets 400 from now on.\n",
+           is_new ? "Nothing has tested this secret.\n" : "", e->name);
+    if (e->forwards.count > 0)
+        puts("Forwards fail, and use up their attempts, until their route has the new secret.");
+    if (c->yes)
+        return ST_OK;
+    fputs("End the old secret anyway? [y/N] ", stdout);
+    fflush(stdout);
+    if (cmd_reads_yes(cmd_open_terminal(c)))
+        return ST_OK;
+    return cmd_fail(ST_REFUSED, "nothing was changed: if the old secret has leaked, answer y at a "
+                                "terminal, or use --yes");
+}
+
+static enum status revoke_old_secrets(struct rotate *r)
 {
     const char *name = r->endpoint->name;
 
@@ -273,17 +297,21 @@ static void warn_of_error(const struct command *c)
                  wrong);
 }
 
-static enum status rotate_endpoint(const struct command *c, struct rotate *r)
+static enum status rotate_endpoint(struct command *c, struct rotate *r)
 {
     SCOPED_FD lock = -1;
-    bool is_current = false;
+    bool is_current = true;
 
-    if (!only_revokes(c))
+    c->piped = c->value[SECRET] != NULL && strcmp(c->value[SECRET], "file:-") == 0;
+    if (!only_revokes(c)) {
         TRY(read_secret(c->value[SECRET], r->endpoint, &r->setup.secret));
+        TRY(check_secret(r, &is_current));
+    }
+    if (r->revokes)
+        TRY(confirm_revocation(c, r->endpoint, !is_current));
     TRY(lock_files(c, r, &lock));
     if (only_revokes(c))
         return revoke_old_secrets(r);
-    TRY(check_secret(r, &is_current));
     if (is_current && r->revokes && r->endpoint->rotation.written.count > 0)
         return revoke_old_secrets(r);
     if (is_current) {
@@ -331,9 +359,11 @@ static enum status rotate_run(struct command *c)
     buf_init_secret(&r.setup.secret, INT32_MAX);
     status = rotate_endpoint(c, &r);
     buf_wipe(&r.setup.secret);
-    if (status == ST_OK)
-        warn_of_error(c);
-    return status;
+    TRY(status);
+    warn_of_error(c);
+    if (r.has_changed)
+        rotate_log(c);
+    return ST_OK;
 }
 
 const struct cmd cmd_rotate = {
@@ -342,9 +372,10 @@ const struct cmd cmd_rotate = {
     .summary = "replace an endpoint's secret without rejecting an event",
     .text = "The old secret stays valid until the new one has verified a delivery, and each\n"
             "route has accepted a forward that is signed with the new one alone. --revoke\n"
-            "alone ends a rotation; with --secret, it replaces a secret that has leaked.",
+            "alone ends a rotation; with --secret, it replaces a secret that has leaked.\n"
+            "It asks first, unless the new secret is known to work.",
     .options = options,
-    .needs = CMD_CONFIG | CMD_ACTION,
+    .needs = CMD_CONFIG | CMD_ACTION | CMD_YES,
     .check = check_arguments,
     .run = rotate_run,
 };

@@ -74,8 +74,9 @@ class Rotation(Forward):
         found = json.loads(self.hookonce("status", "--json", code=None, **env).stdout)["findings"]
         return [finding for finding in found if finding["code"] == "rotation_unfinished"]
 
-    def assertFinding(self, severity, words, **env):
+    def assertFinding(self, severity, words, offers_revoke=False, **env):
         finding, = self.findings(**env)
+        self.assertEqual("--revoke" in finding["advice"], offers_revoke, finding)
         self.assertEqual((finding["subject"], finding["severity"]), ("billing", severity), finding)
         self.assertIn(words, finding["error"])
 
@@ -195,6 +196,44 @@ class Expiry(Rotation):
         self.rotate(NEW)
         self.assertTrue(self.accepts(OLD), "a secret can be rotated a second time")
 
+    def test_the_finding_does_not_wait_for_the_next_check(self):
+        self.write_conf(hook.ENDPOINT)
+        self.rotate()
+        self.drain_queue()
+        self.age("1 hour")
+        self.post(OLD)
+        self.assertFinding("warning", "deliveries match only that one")
+        self.post(NEW)
+        self.assertFinding("ok", "has made it expire yet", offers_revoke=True)
+
+    def test_a_role_that_cannot_read_requests_names_the_last_check(self):
+        self.write_conf(hook.ENDPOINT)
+        self.rotate()
+        self.drain_queue()
+        self.post(NEW)
+        role = self.role()[1]
+        self.grant(role, "monitor")
+        conf = pathlib.Path(self.conf)
+        conf.write_text(conf.read_text().replace("user=postgres", "user=" + role))
+        self.assertFinding("ok", "when a worker last checked")
+
+    def test_config_and_log_confirm_the_expiry(self):
+        def lines():
+            return [line.partition(" = ")[0] for line in self.cli("config").splitlines() if "old_secret" in line]
+        self.write_conf(hook.ENDPOINT)
+        self.rotate(TYPO, SUDO_USER="kim")
+        self.rotate(TYPO)
+        self.rotate(NEW, SUDO_USER="kim")
+        self.assertEqual(lines(), 2 * ["old_secret"])
+        self.post(NEW)
+        self.drain_queue()
+        self.assertEqual(lines(), 2 * ["# expired: old_secret"])
+        next((self.dir / "site.expired").iterdir()).unlink()
+        self.assertEqual(sorted(lines()), ["# expired: old_secret", "old_secret"])
+        entries = [entry for entry in json.loads(self.cli("log", "--json")) if entry["command"] != "migrate"]
+        self.assertEqual([(entry["who"], entry["command"], entry["note"]) for entry in entries],
+                         [("hookonce", "rotate billing", "the old secret has expired")] + 2 * [("kim", "rotate billing --secret env:GIVEN", None)])
+
     def test_an_expired_line_allows_a_second_secret(self):
         self.write_conf(hook.ENDPOINT)
         self.rotate()
@@ -229,7 +268,7 @@ class Expiry(Rotation):
         (self.dir / "site.expired").write_text("")
         self.post(NEW)
         self.drain_queue()
-        self.assertFinding("warning", "cannot be created")
+        self.assertFinding("warning", "cannot be created", offers_revoke=True)
         (self.dir / "site.expired").unlink()
         self.drain_queue()
         self.assertEqual((self.accepts(OLD), self.findings()), (False, []))
@@ -341,7 +380,7 @@ class RejectedTests(Rotation):
         self.drain_queue()
         self.assertEqual((len(self.app.requests), len(self.applied)), (1, 1))
         self.drain_queue()
-        self.assertFinding("ok", "has only one attempt")
+        self.assertFinding("ok", "has only one attempt", offers_revoke=True)
 
     def test_a_slow_rejection_does_not_starve_the_event(self):
         def route(request):
@@ -359,12 +398,54 @@ class Command(Rotation):
         self.forward()
         self.rotate()
         (self.dir / "site.billing.old-1.secret").unlink()
-        self.assertIn("no longer accepts", self.hookonce("rotate", "billing", "--revoke").stdout)
+        self.assertIn("no longer accepts", self.hookonce("rotate", "billing", "--revoke", "--yes").stdout)
         self.assertEqual((self.accepts(OLD), self.accepts(NEW), self.findings()), (False, True, []))
         self.assertIn("has no old secret", self.hookonce("rotate", "billing", "--revoke").stdout)
         self.rotate(TYPO)
-        self.rotate("whsec_after_the_leak", "--revoke")
+        self.rotate("whsec_after_the_leak", "--revoke", "--yes")
         self.assertEqual([self.accepts(secret) for secret in (NEW, TYPO, "whsec_after_the_leak")], [False, False, True])
+
+    def assertAsks(self, words, *options, **env):
+        before = {path: path.read_text() for path in self.dir.iterdir() if path.is_file()}
+        run = self.hookonce("rotate", "billing", "--revoke", *options, code=None, **env)
+        self.assertRegex(run.stdout, "(?s)%s.*delivery to billing gets 400" % words)
+        self.assertIn("nothing was changed", run.stderr)
+        self.assertNotEqual(run.returncode, 0)
+        self.assertEqual({path: path.read_text() for path in before}, before)
+
+    def test_revoke_asks_until_the_new_secret_is_known_to_work(self):
+        self.forward()
+        self.rotate()
+        self.assertAsks("no worker has checked")
+        self.post(OLD)
+        self.drain_queue()
+        self.assertAsks("the new secret is mistyped")
+        self.post(OLD, NEW)
+        self.drain_queue()
+        self.assertAsks("rejects the new one", "--secret", "env:GIVEN", GIVEN=NEW)
+        self.db.sql("UPDATE hookonce_secret_tests SET accepted = true")
+        self.assertAsks("Nothing has tested this secret", "--secret", "env:GIVEN", GIVEN=TYPO)
+        self.assertEqual(self.hookonce("rotate", "billing", "--revoke").stdout, "endpoint billing no longer accepts its old secret\n")
+
+    def test_revoke_takes_the_answer_from_a_terminal(self):
+        self.write_conf(hook.ENDPOINT)
+        self.rotate()
+        keyboard, terminal = os.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        for answer, stays_valid in (b"\n", True), (b"y\n", False):
+            os.write(keyboard, answer)
+            subprocess.run([hook.OPERATOR, "rotate", "billing", "--revoke"], env=self.env, stdin=terminal, capture_output=True, timeout=hook.PATIENCE)
+            self.assertEqual(self.accepts(OLD), stays_valid)
+
+    def test_revoke_needs_no_database(self):
+        conf = pathlib.Path(self.write_conf(hook.ENDPOINT, database="host=%s/nothing" % self.dir))
+        self.rotate()
+        self.assertAsks("The database cannot be asked")
+        run = self.hookonce("rotate", "billing", "--revoke", "--yes")
+        self.assertIn("gets 400", run.stdout)
+        self.assertIn("could not be written to the audit log", run.stderr)
+        self.assertNotIn("old_secret", conf.read_text())
 
     def test_files_are_private_and_a_repeat_changes_nothing(self):
         self.forward()
@@ -421,7 +502,7 @@ class Command(Rotation):
         self.rotate()
         with open(self.conf, "a") as conf:
             conf.write("\n[endpoint other]\npath = /other\nprovider = stripe\nsecret = file:%s/missing\n" % self.dir)
-        self.assertRegex(self.hookonce("rotate", "billing", "--revoke").stderr, "keeps the previous secrets .*/missing")
+        self.assertRegex(self.hookonce("rotate", "billing", "--revoke", "--yes").stderr, "keeps the previous secrets .*/missing")
 
     def test_bad_input_changes_nothing(self):
         section = "[endpoint billing]\nprovider = stripe\nforward = off\npath = "

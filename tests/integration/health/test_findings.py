@@ -624,7 +624,7 @@ def rotation_unfinished(t):
     t.pay()
     t.ok("worker", "--drain")
     yield "warning"
-    yield t.hookonce("rotate", "billing", "--revoke", "--secret", "env:OLD", OLD=hook.SECRET)
+    yield t.hookonce("rotate", "billing", "--revoke", "--yes", "--secret", "env:OLD", OLD=hook.SECRET)
 
 
 def confirm(t, library):

@@ -217,7 +217,7 @@ class Libraries(Site):
         self.assertEqual(self.effects(), ["/github", "/stripe"])
 
         self.db.sql("TRUNCATE webhook_inbox, outbox CASCADE")
-        self.hookonce("rotate", "billing", "--revoke", "--secret", "env:NEW", NEW="whsec_rotated")
+        self.hookonce("rotate", "billing", "--revoke", "--yes", "--secret", "env:NEW", NEW="whsec_rotated")
         for name in "evt_1", "evt_2":
             self.deliver(event(name), secret="whsec_rotated")
         self.push()

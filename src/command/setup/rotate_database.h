@@ -1,0 +1,15 @@
+/* rotate_database.h: what hookonce rotate does in the database, if that is available. Root writes
+ * the files but seldom has a role, so a child process does this as the configuration's user. Each
+ * function gives up after a few seconds. */
+#ifndef HOOKONCE_SETUP_ROTATE_DATABASE_H
+#define HOOKONCE_SETUP_ROTATE_DATABASE_H
+
+#include "cli/cmd.h"
+
+/* Returns whether the endpoint's new secret is known to work. If not, prints why. */
+bool rotate_is_proven(struct command *c, const struct conf_endpoint *e) MUST_CHECK;
+
+/* Adds the command to the audit log, or warns that it could not. */
+void rotate_log(struct command *c);
+
+#endif
