@@ -42,9 +42,6 @@ struct db *job_session(const struct job *job) MUST_CHECK;
 /* Run the job's queues, or only that of its messages, as queue_run does. Database errors are
  * reported. */
 enum status job_run(struct job *job) MUST_CHECK;
-/* If a worker's configuration has no sinks, records that, because no dispatcher runs that could.
- * Call it once for each configuration. A failure is left to job_run, which meets it too. */
-void job_note_missing_sinks(const struct job *job);
 enum status job_send_messages(struct job *job);
 /* Makes the queue of messages for one loop, which takes over the attempts of the previous one. */
 enum status job_message_queue(struct job *job, struct queue *queue) MUST_CHECK;

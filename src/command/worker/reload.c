@@ -354,7 +354,6 @@ enum status reload_run(const struct job *first)
     job.observer = &observer;
     catch_up(r);
     do {
-        job_note_missing_sinks(&job);
         if (job.works || job.drain || conf_can_dispatch(job.conf))
             status = job_run(&job);
         else

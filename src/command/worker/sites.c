@@ -128,7 +128,6 @@ static enum status drain_site(struct turn *t)
     if (t->job.works && t->given->number == 0) {
         site_progress(SITE_CONNECTED, 0);
         spool_replay_all(t->job.conf, t->job.db, clock_half(t->job.until_ms), NULL);
-        job_note_missing_sinks(&t->job);
         enter(t, SITE_CONNECTED);
     }
     status = drain_queues(t);

@@ -11,14 +11,14 @@ coalesce(replayed_at, created_at) < now() - interval '1 day'
 
 -- name: routing_exclude_new_sinks
 -- If one of the sinks $sinks is new, limits up to $most old messages after the id $after_id, which await their first routing,
--- to the other sinks. Returns how many it has limited, and the last id. A sink is new unless its route is recorded.
+-- to the other sinks. Returns how many it has limited, and the last id. A sink is new until route_store has recorded it.
 -- A database from before schema version 44 has sent messages without recording any sink, so none of its sinks is new.
 WITH known AS MATERIALIZED (
   SELECT ARRAY(SELECT name FROM hookonce_sinks WHERE $sinks::jsonb ? name AND route IS NOT NULL) AS sinks
 ), limited AS (
   UPDATE outbox SET replay_sinks = (SELECT known.sinks FROM known)
    WHERE (SELECT CASE WHEN to_jsonb(known.sinks) @> $sinks::jsonb THEN false
-                      WHEN EXISTS (SELECT FROM hookonce_sinks WHERE num_nonnulls(route, text_digest) > 0) THEN true
+                      WHEN EXISTS (SELECT FROM hookonce_sinks WHERE route IS NOT NULL) THEN true
                       ELSE NOT EXISTS (SELECT FROM outbox WHERE delivered_to IS NOT NULL OR attempts > 0 OR routing > 1) END
             FROM known)
      AND id = ANY (ARRAY(SELECT id FROM outbox

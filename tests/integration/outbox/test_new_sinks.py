@@ -75,22 +75,17 @@ class NewSinks(Dispatch):
         self.drain()
         self.assertEqual((sorted(types(mail)), types(crm), self.states("crm")), (["N", "O"], "N", ["ignored"]))
 
-    def test_the_only_sink_returns(self):
-        """While it is missing, only a worker runs."""
+    def test_a_worker_with_its_own_configuration_does_not_make_a_sink_new(self):
         mail = self.receiver()
         self.configure(mail=self.http(mail))
         self.write("A", "1 hour")
         self.drain()
         self.configure()
-        self.write("O", "300 days")
+        self.write("O", "2 days")
         self.hookonce("worker", "--drain")
-        self.write("N", "1 hour")
         self.configure(mail=self.http(mail))
         self.drain()
-        self.assertEqual((types(mail), self.states("mail")), ("AN", ["ignored"]))
-        self.write("L", "2 days")
-        self.drain()
-        self.assertEqual(types(mail), "ANL")
+        self.assertEqual(types(mail), "AO")
 
     def test_a_message_that_waits_for_another_sink(self):
         mail, crm = self.receiver(), self.receiver()
