@@ -2,11 +2,13 @@
 
 -- name: preview_stored
 -- with: filters
--- The receipts of the event $ids at the endpoint, or at any if $endpoint is null. An event whose handler has succeeded
+-- The receipts of the event $ids at the endpoint, or at any if $endpoint is null. An event of which any part has succeeded
 -- is previewed as a replay, even if a skipped forward makes it ignored.
 SELECT provider, endpoint, event_id, event_type, payload, processed_at IS NULL AS unprocessed,
        request -> 'builtin_handlers' IS NULL AS built_in,
-       outcome = 'ignored' AND (SELECT state = 'ignored' FROM :event_of_receipt AS e) AS ignored
+       outcome = 'ignored' AND (SELECT state = 'ignored' FROM :event_of_receipt AS e)
+       AND NOT EXISTS (SELECT FROM hookonce_forwards AS f
+                        WHERE (f.provider, f.endpoint, f.event_id, f.state) = (w.provider, w.endpoint, w.event_id, 'processed')) AS ignored
   FROM webhook_inbox AS w
  WHERE :event_scope AND event_id = $ids
 

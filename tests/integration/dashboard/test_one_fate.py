@@ -216,6 +216,10 @@ class Actions(Case):
         question = self.do(409, note="x", **self.buttons("event?id=evt_1")["Replay event"])
         self.assertIn("1 excluded: superseded", " ".join(question.notices))
 
+    def test_a_preview_names_all_that_a_replay_sends(self):
+        self.skip_the_route()
+        self.assertCountEqual([forward["sink"] for forward in self.rows("preview", "evt_1")["forwards"]], ["shop", "crm"])
+
     def test_send_anyway_sends_only_the_skipped_forward(self):
         self.skip_the_route()
         buttons = self.buttons("event?id=evt_1")
