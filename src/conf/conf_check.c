@@ -262,10 +262,15 @@ static void check_without_tenants(struct conf_reader *r, const struct conf_endpo
     }
 }
 
-/* Determines whether an endpoint has tenants, and validates the keys that this affects. */
+void conf_find_tenants(struct conf *conf)
+{
+    for (int i = 0; i < conf->count; i++)
+        conf->endpoints[i].has_tenants = names_tenant(conf->endpoints[i].path);
+}
+
+/* Validates the keys that depend on whether an endpoint has tenants. */
 static void check_tenants(struct conf_reader *r, struct conf_endpoint *e)
 {
-    e->has_tenants = names_tenant(e->path);
     if (!e->has_tenants) {
         check_without_tenants(r, e);
         return;

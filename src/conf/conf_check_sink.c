@@ -359,8 +359,8 @@ static void complete_order(struct conf_reader *r, struct conf_sink *sink)
 }
 
 /* A route is not written for a backlog that arrives at once, so it takes turns: it gets one event
- * at a time, unless the endpoint can tell which are unrelated. Other sinks without the key get a
- * limit for each process, which is soft for requests. */
+ * at a time, unless the endpoint can tell which are unrelated, as those of different tenants are.
+ * Other sinks without the key get a limit for each process, which is soft for requests. */
 static void complete_concurrency(struct conf_sink *sink)
 {
     const bool http = sink->type == SINK_HTTP;
@@ -369,7 +369,7 @@ static void complete_concurrency(struct conf_sink *sink)
         sink->takes_turns = sink->concurrency == 1;
     } else if (http && sink->forwarded != NULL) {
         sink->takes_turns = true;
-        sink->shares_turns = sink->forwarded->related != NULL;
+        sink->shares_turns = sink->forwarded->related != NULL || sink->forwarded->has_tenants;
         sink->concurrency = sink->shares_turns ? CONF_CONCURRENCY : 1;
     } else {
         sink->concurrency = sink->type == SINK_EXEC ? 1 : CONF_CONCURRENCY;
@@ -475,7 +475,7 @@ static const char *tenants_advice(const struct conf_sink *sink)
         return "A higher concurrency with order = all sends one event at a time for each tenant";
     if (sink->forwarded->related != NULL)
         return "Without concurrency = 1, different tenants' events may overlap, and so may one tenant's unrelated events; order = all prevents the latter";
-    return "If the endpoint has related, and the forward has no concurrency, different tenants' events may overlap";
+    return "Without concurrency = 1, each tenant gets one event at a time";
 }
 
 static void note_one_turn_for_tenants(struct conf_reader *r, const struct conf_endpoint *e)

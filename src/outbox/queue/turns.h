@@ -2,10 +2,10 @@
  * concurrency, and any sink with concurrency = 1. The limits hold for all processes together, so
  * what those share is in the database. The caller sets the deadline.
  *
- * A turn is one attempt's lease. If the endpoint has "related", and no number is written, then the
- * sink shares turns: two events overlap if they are unrelated, and could have overlapped without
- * hookonce. related.sql applies the rules 1 to 4. They compare only one tenant's deliveries, except
- * that a first retry goes alone in the whole sink.
+ * A turn is one attempt's lease. If the endpoint has "related" or tenants, and no number is
+ * written, then the sink shares turns: two events overlap if they are unrelated, and could have
+ * overlapped without hookonce. related.sql applies the rules 1 to 4. They compare only one tenant's
+ * deliveries, except that a first retry goes alone in the whole sink.
  * 1. Two deliveries are related if they share a key, or if one has none (hookonce_queue.related).
  * 2. The line is the first TURNS_WINDOW due deliveries. One of them waits while a related one is
  *    running, or precedes it. Those that "order" blocks are not due, and so are not in the line.

@@ -91,7 +91,7 @@ class Warnings(hook.Case):
         shops = "[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\nforward = http://127.0.0.1:9/hook\n" % self.dir
         os.mkdir(self.dir + "/tenants", 0o700)
         for keys, advice in (("", None), ("concurrency = auto", None), ("concurrency = 16", None), ("concurrency = 1", "Without concurrency = 1"),
-                             ("related = off", "If the endpoint has related")):
+                             ("related = off", None), ("related = off\nconcurrency = 1", "each tenant gets one event at a time")):
             notes = [note for _, note in self.notes(shops + keys) if "all tenants together" in note]
             self.assertEqual([advice in note for note in notes], [True] if advice else [], keys)
 

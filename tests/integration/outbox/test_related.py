@@ -155,9 +155,12 @@ class Related(Dispatch):
         self.drain()
         self.assertEqual((self.sent()[:2], self.published()), (["a1", "a1"], 1))
 
-    def test_one_tenant_does_not_fill_the_window(self):
+    def test_tenants_are_unrelated_even_without_keys(self):
+        self.test_one_tenant_does_not_fill_the_window("related = off")
+
+    def test_one_tenant_does_not_fill_the_window(self, *keys):
         self.write_conf("[endpoint billing]", "path = %s/{tenant}" % hook.PATH, "provider = stripe", "secret = file:%s/{tenant}" % self.dir,
-                        "forward = " + self.route.url + "/hook", "timeout = 3m")
+                        "forward = " + self.route.url + "/hook", "timeout = 3m", *keys)
         self.held = {"a0"}
         responder = self.responder()
         for tenant, names in ("acme", ["a%d" % n for n in range(600)]), ("zeta", ["b1", "b2", "b3"]):
