@@ -39,7 +39,8 @@ class PublicAddress(hook.Case):
         assert holder.stdout.readline() == b"\n"
         cls.inside = ["nsenter", "-t", str(holder.pid), "-n", "-m"]
         cls.ca = Certificate(cls.top, "Host CA")
-        cls.start_database(Certificate(cls.top, "db", cls.ca, "DNS:db.test,DNS:six.test,DNS:mixed.test,IP:" + PUBLIC))
+        # Before version 15, libpq looks for an address only among the certificate's host names.
+        cls.start_database(Certificate(cls.top, "db", cls.ca, "DNS:db.test,DNS:six.test,DNS:mixed.test,DNS:%s,IP:%s" % (PUBLIC, PUBLIC)))
 
     @classmethod
     def start_database(cls, certificate):
