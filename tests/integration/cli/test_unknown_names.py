@@ -24,7 +24,7 @@ ENDPOINTS = {
     "review --endpoint typo": 0, "selftest URL --endpoint typo": 2, "send - --url URL --endpoint typo": 2,
     "send --event evt_1 --url URL --endpoint typo": 2, "setup --yes --server none --endpoint typo --once": 2, "show evt_1 --endpoint typo": 1,
     "sign - --endpoint typo": 2, "skip --yes --note test --endpoint typo": 0, "trigger stripe invoice.paid --url URL --endpoint typo": 2,
-    "variants --endpoint typo": 0,
+    "variants --endpoint typo": 0, "find cus_1 --endpoint typo": 0, "forward list --endpoint typo": 0, "outbox --endpoint typo": 0, "rotate typo": 2,
 }
 FORWARDS = {
     "forward typo --since 1h": 1, "forward list --forward typo": 0, "forward retry --forward typo": 2, "forward skip --forward typo": 0,
