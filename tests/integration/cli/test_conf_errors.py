@@ -132,7 +132,7 @@ class Errors(Case):
             return EVERYTHING_WORKS, "warning"
         if key.place == ALERTS:
             return EVERYTHING_WORKS, "critical"
-        if key.name == "related" or (key.place == FORWARD and key.name in SENDING | {"aggregate_type"}):
+        if key.name in ("related", "application_secret") or (key.place == FORWARD and key.name in SENDING | {"aggregate_type"}):
             return "receive purge", "critical"
         return NOTHING_WORKS if (place or key.place) == TOP else "purge", "critical"
 
