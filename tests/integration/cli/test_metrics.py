@@ -165,5 +165,6 @@ class Dashboard(HandsCase):
             self.assertEqual((series, float(seconds) >= 3600), ("billing to app", True))
             subprocess.run([hook.OPERATOR, "dispatch", "--drain"], env=env, check=True, capture_output=True)
         self.db.sql("UPDATE outbox SET created_at = published_at - interval '40 s'")
-        self.assertEqual([row[1:] for row in self.ask("Queue latency, 95th percentile", role)], [("billing to app", "40")])
+        self.db.sql("UPDATE webhook_inbox SET received_at = (SELECT published_at FROM outbox) - interval '41 s'")
+        self.assertCountEqual([row[1:] for row in self.ask("Queue latency, 95th percentile", role)], [("billing", "41"), ("billing to app", "40")])
         self.assertEqual(self.ask("Oldest unsent message", role), [("0",)])

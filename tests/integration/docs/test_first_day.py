@@ -132,8 +132,10 @@ class FirstDay(unittest.TestCase):
         self.assertRegex(printed, "(?s)forward billing is paused.*forward billing is resumed")
         return secret
 
-    def apply_exactly_once(self, secret):
-        self.assertEqual(self.type_quoted("exactly-once", "Set the secret", r"sudo cat .*").strip(), secret)
+    def apply_exactly_once(self):
+        secret = self.type(guides.blocks("exactly-once", "Set the secret")[0]).strip()
+        self.assertRegex(secret, r"\A\w{32,}\Z")
+        self.assertEqual(secret, self.host.path("/etc/hookonce.application-secret").read_text().strip())
         self.reader.section("exactly-once", "Check your route")
         self.assertIn("once = on for the endpoint billing", self.type_quoted("exactly-once", "Roll out safely", r"sudo hookonce setup .*"))
 
@@ -161,7 +163,7 @@ class FirstDay(unittest.TestCase):
             self.reader.follow(step)
         purge, = re.findall(r"(?m)^[^#].* (hookonce purge.*?) 2>", self.host.path("/etc/cron.d/hookonce").read_text())
         preview = self.type("sudo -u hookonce %s --dry-run" % purge)
-        self.assertIn("reviews would be deleted", preview)
+        self.assertIn("receipts would be deleted", preview)
         self.assertNotIn("dead-lettered", preview)
         self.type("sudo -u hookonce " + purge)
 
@@ -181,7 +183,7 @@ class FirstDay(unittest.TestCase):
         first, live = self.follow_the_readme(), "whsec_" + secrets.token_hex(16)
         self.write_a_handler()
         second = self.forward()
-        self.apply_exactly_once(second)
+        self.apply_exactly_once()
         self.go_to_production(live)
         self.troubleshoot((first, second))
         self.assertEqual([self.deliver("evt_live", live) for _ in range(2)], [(200, '{"outcome":"%s"}\n' % word) for word in ("accepted", "duplicate")])
