@@ -212,7 +212,7 @@ static enum status restore(struct command *c, struct restoration *r)
     SCOPED(dump) dump = {
         .contents = BUF(OUTPUT_MAX), .creation = BUF(OUTPUT_MAX), .properties = BUF(OUTPUT_MAX)};
     SCOPED_FD file = -1;
-    struct restore_record last;
+    struct restore_record last = {0};
 
     TRY(locate(r, &last));
     if (!again && given == NULL && last.copy_id[0] != '\0' && !last.is_finished)
@@ -230,7 +230,7 @@ static enum status restore(struct command *c, struct restoration *r)
 
 static enum status compare(struct command *c UNUSED, struct restoration *r)
 {
-    struct restore_record last;
+    struct restore_record last = {0};
 
     TRY(locate(r, &last));
     if (last.copy_id[0] == '\0')

@@ -76,17 +76,22 @@ static enum status compare_all(struct report *t, struct db *former, const struct
     return ST_OK;
 }
 
+static enum status compare_former(struct report *t, struct db **former, const struct comparison *c,
+                                  int64_t *count)
+{
+    static const struct db_limits limits = {0};
+
+    TRY(restore_open(t->r, t->r->record.former, former));
+    TRY(db_begin(*former, &limits));
+    return db_end(*former, compare_all(t, *former, c, count));
+}
+
 /* A damaged table is no failure of the restore, and the others may still be readable. */
 static void compare(struct report *t, const struct comparison *c, int64_t *count)
 {
-    static const struct db_limits limits = {0};
     SCOPED(db) *former = NULL;
-    enum status status = restore_open(t->r, t->r->record.former, &former);
+    const enum status status = compare_former(t, &former, c, count);
 
-    if (status == ST_OK)
-        status = db_begin(former, &limits);
-    if (status == ST_OK)
-        status = db_end(former, compare_all(t, former, c, count));
     if (*count > SHOWN_MAX && !t->r->lists_all)
         printf("  and %" PRId64 " more\n", *count - SHOWN_MAX);
     if (status == ST_OK)
