@@ -31,7 +31,7 @@ COMMANDS = ("sudo -u postgres pg_restore -1 -d plain </var/backups/hookonce/late
 def main():
     tempfile.tempdir = "/tmp"  # the site's own TMPDIR is in /var, which the server covers
     with tempfile.TemporaryDirectory(dir=hook.ROOT + "/var") as disk:
-        subprocess.run(["pg_dump", "-Fc", "-d", os.environ["SITE"], "-f", disk + "/site.dump"], check=True)
+        subprocess.run(["pg_dump", "-Fc", "--exclude-schema=saved", "-d", os.environ["SITE"], "-f", disk + "/site.dump"], check=True)
         host = private_server.PrivateServer()
         try:
             subprocess.run(host.command(PREPARE % (hook.SECRET, disk, "/var/lib/postgresql/disk")), check=True, stdout=subprocess.DEVNULL)

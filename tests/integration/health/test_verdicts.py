@@ -69,7 +69,8 @@ class Verdicts(health_case.Case):
         self.receipts(1, "a.b", "P0001 no", "billing")
         self.receipts(1, "hookonce.selftest", "P0001 no", "billing")
         self.db.sql("UPDATE webhook_answers SET test = true; UPDATE webhook_inbox SET test = event_type = 'a.b'")
-        self.assertEqual([(f["code"], f["severity"], f["count"]) for f in self.findings()], [("events_dead", "ok", 2)])
+        # A cause's key includes the column test, so a selftest's event that lacks that mark has a notice of its own.
+        self.assertEqual([(f["code"], f["severity"], f["count"]) for f in self.findings()], [("events_dead", "ok", 1)] * 2)
 
     def test_test_traffic_raises_no_severity(self):
         self.receipts(12, "a.test", "P0001 no", "billing")
