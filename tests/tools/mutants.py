@@ -104,6 +104,7 @@ def keeps_parameters(name, text):
         for path in files:
             os.makedirs(os.path.dirname(os.path.join(folder, path)), exist_ok=True)
             shutil.copy(os.path.join(ROOT, path), os.path.join(folder, path))
+        os.symlink(ROOT + "/db", folder + "/db")  # a part can come from db/schema.sql
         awk = ["awk", "-f", ROOT + "/src/postgres/statements.awk"]
 
         def declarations():
