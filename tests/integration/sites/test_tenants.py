@@ -317,9 +317,9 @@ class Forwards(Tenants):
         self.cli("pause", "shops")
         self.take("b", hook.paid("evt_2", "in_2"))
         self.assertEqual((len(self.payments()), self.sent()), (1, []))
-        self.assertIn("1 applied", self.cli("resume", "shops"))
+        self.assertIn("1 queued for forwarding", self.cli("resume", "shops"))
         self.assertEqual((len(self.payments()), self.sent()), (2, [("b", "evt_2")]))
-        self.assertIn("1 applied", self.cli("resume", "shops/a"))
+        self.assertIn("1 queued for forwarding", self.cli("resume", "shops/a"))
         self.assertEqual((len(self.payments()), self.sent()), (3, [("a", "evt_1")]))
 
 
