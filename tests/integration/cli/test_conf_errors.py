@@ -24,7 +24,7 @@ def documented(effect):
 SENDING, OPTIONAL = documented("Sending to it"), documented("Nothing")
 AGAINST_THE_GUIDE = 'the job of the key must agree with "What an error stops" in configuration.md'
 
-INVALID = {"secret": "********", "database": "********", "header": "X Token", "api_key": "file:" + hook.NOWHERE}  # others: ? ?
+INVALID = {"secret": "********", "old_secret": "********", "database": "********", "header": "X Token", "api_key": "file:" + hook.NOWHERE}  # others: ? ?
 # These take any text, so the error is to give them too often.
 ANY_TEXT = set("dashboard_operators command name sendmail event_type aggregate_type recurring retry_changes reply success_text".split())
 # Each key without a default takes one of these.
