@@ -10,7 +10,7 @@ import re
 import time
 from typing import Any, Protocol
 
-VERSION = "1.11.0"
+VERSION = "2.0.0"
 TOLERANCE = 300  # seconds
 NO_SECRET = "HOOKONCE_SECRET is not set in the application: set it to the endpoint's forward_secret, or else to its secret"
 

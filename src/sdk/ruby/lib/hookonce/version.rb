@@ -1,5 +1,5 @@
 # frozen_string_literal: true
 
 module Hookonce
-  VERSION = '1.11.0'
+  VERSION = '2.0.0'
 end
