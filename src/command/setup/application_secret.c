@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { SECRET_BYTES = 32 };
@@ -28,6 +29,22 @@ static bool lacks_secret(const struct setup *s, const struct conf *conf)
     return false;
 }
 
+/* Writes the path of the file whose readers the new secret gets: the endpoint's secret, whatever
+ * its name. A world-readable configuration does not show which user runs the programs. Only root
+ * can give a file another owner. */
+static void choose_model(const struct setup *s, char model[CONF_PATH_MAX])
+{
+    const struct conf_endpoint *e = s->existing;
+    const char *file =
+        e != NULL && e->written.count > 0 ? conf_file_of(e->written.of[0].text) : NULL;
+    struct stat st;
+
+    if (file != NULL && stat(file, &st) == 0 && (s->root || st.st_uid == geteuid()))
+        snprintf(model, CONF_PATH_MAX, "%s", file);
+    else
+        setup_secret_path(s, model);
+}
+
 static enum status generate(const struct setup *s, const char *path)
 {
     char model[CONF_PATH_MAX];
@@ -39,7 +56,7 @@ static enum status generate(const struct setup *s, const char *path)
     encode(ENCODE_HEX, bytes, sizeof(bytes), &text);
     explicit_bzero(bytes, sizeof(bytes));
     buf_text(&text, "\n");
-    setup_secret_path(s, model);
+    choose_model(s, model);
     return setup_write_secret(s, path, model, &text);
 }
 

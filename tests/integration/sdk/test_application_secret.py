@@ -169,6 +169,20 @@ class Setup(Site):
         self.setup("--endpoint", "billing", "--once")
         self.assertEqual(file.read_text().strip(), secret, "a new configuration adopts the file")
 
+    def test_the_file_gets_the_readers_of_the_endpoint_s_secret(self):
+        """The configuration is world-readable, and so does not show that the programs read their secrets through a group."""
+        key = self.dir / "stripe.key"
+        key.write_text(hook.SECRET)
+        key.chmod(0o640)
+        if os.geteuid() == 0:
+            shutil.chown(key, "nobody", "nogroup")
+        self.forward()
+        conf = pathlib.Path(self.conf)
+        conf.write_text(conf.read_text().replace(hook.SECRET, "file:%s" % key))
+        conf.chmod(0o644)
+        self.setup("--endpoint", "billing", "--once")
+        self.assertEqual((self.dir / "site.application-secret").stat().st_mode & 0o777, 0o640)
+
     def test_a_forward_with_a_secret_needs_none(self):
         self.forward("secret = " + OWN)
         self.setup("--endpoint", "billing", "--once")
