@@ -122,6 +122,13 @@ class Apache(Server, cgi_site.Checks):
         super().check_is_cgi()
         self.host.run("ss -lxp | grep hookonce.fcgi", code=1)
 
+    def test_a_cgi_dashboard_in_the_responder_s_file_does_not_make_a_cgi_site(self):
+        self.host.run("S=%s hookonce setup --yes --endpoint billing --path %s --secret env:S --login none --forward %s\n"
+                      "sed '1,/--- hookonce/d' /usr/local/share/doc/hookonce/httpd-conf/page-apache.conf"
+                      " >>/etc/apache2/conf-available/hookonce.conf" % (hook.SECRET, first_hour.PATH, first_hour.SHOP))
+        self.assertRegex(self.host.run("hookonce setup --yes --start"), "started +hookonce and cron")
+        self.deliver("evt_1")
+
 
 @hook.slow
 class Lighttpd(Server, cgi_site.Checks):
