@@ -163,12 +163,7 @@ static enum status confirm(const struct command *c, const struct restoration *r)
     if (r->record.former[0] != '\0')
         say("The present database stays as %s. Its later events are listed, but not copied.\n",
             r->record.former);
-    if (!c->yes)
-        fputs("Continue? [y/N] ", stdout);
-    fflush(stdout);
-    if (c->yes || cmd_reads_yes(cmd_open_terminal(c)))
-        return ST_OK;
-    return cmd_fail(ST_REFUSED, "nothing was changed: answer y at a terminal, or use --yes");
+    return cmd_ask(c, "Continue?");
 }
 
 static enum status build_copy(struct restoration *r, int file)

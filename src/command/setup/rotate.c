@@ -238,14 +238,8 @@ static enum status confirm_revocation(struct command *c, const struct conf_endpo
            is_new ? "Nothing has tested this secret.\n" : "", e->name);
     if (e->forwards.count > 0)
         puts("Forwards fail, and use up their attempts, until their route has the new secret.");
-    if (c->yes)
-        return ST_OK;
-    fputs("End the old secret anyway? [y/N] ", stdout);
-    fflush(stdout);
-    if (cmd_reads_yes(cmd_open_terminal(c)))
-        return ST_OK;
-    return cmd_fail(ST_REFUSED, "nothing was changed: if the old secret has leaked, answer y at a "
-                                "terminal, or use --yes");
+    puts("Go on only if the old secret has leaked.");
+    return cmd_ask(c, "End the old secret anyway?");
 }
 
 static enum status revoke_old_secrets(struct rotate *r)
