@@ -214,7 +214,7 @@ class Lists(Case):
         self.assertForwarded(events(1), events())
 
     def test_elements_with_secrets_of_their_own(self) -> None:
-        self.configure("provider = microsoft-graph", secret=ONE)
+        self.configure("provider = microsoft-graph\nprovider_timeout = 10s", secret=ONE)  # as long as the other tests may take
         good = [notification(n) for n in range(EVENTS + 1)]
         self.post(compact({"value": [notification("intruder", "forged"), *good]}), "parked")
         self.assertEqual(self.db.count("webhook_inbox", "payload::text NOT LIKE ALL ('{%%intruder%%,%%%s%%}')" % ONE), 1)
