@@ -535,6 +535,7 @@ static const char *set_related(struct conf_target *t, const char *value)
         value += strlen(place);
         value += strspn(value, " \t");
     } while (*value != '\0');
+    t->conf->starved |= all.starved;
     if (buf_failed(&all))
         return "cannot be stored: out of memory";
     if (count_places(all.data) > CONF_RELATED_MAX)
