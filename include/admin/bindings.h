@@ -27,8 +27,8 @@ enum status bindings_list(struct db *db, const struct conf *conf, const char *en
 const char *bindings_trouble(const struct db_rows *rows, int row);
 
 /* Returns whether a row is a built-in handler that was replaced while others of its set still run,
- * so that they keep the invoices from only some of the events. conf may be NULL. */
-bool bindings_splits_built_in(const struct conf *conf, const struct db_rows *rows, int row);
+ * so that they keep the invoices from only some of the events. */
+bool bindings_splits_built_in(const struct db_rows *rows, int row);
 /* Says so; takes the provider, the event type and the path of handlers.md. */
 #define BINDINGS_SPLIT_FORMAT                                                                        \
     "%s %s: its binding replaces one of the built-in handlers, so the invoices and the ledger miss " \

@@ -1,9 +1,9 @@
 -- name: bindings_list
 -- Lists the handlers of each endpoint. A binding replaces the handler in C for the same event type.
--- $known: {"endpoints": [{"name", "provider"}], "in_c": [{"provider", "event_type"}]}. $endpoint: an endpoint, or null
--- for all.
+-- $known: {"endpoints": [{"name", "provider", "builtin_handlers"}], "in_c": [{"provider", "event_type"}]}.
+-- $endpoint: an endpoint, or null for all.
 WITH endpoints AS (
-  SELECT * FROM jsonb_to_recordset($known -> 'endpoints') AS e (name text, provider text)
+  SELECT * FROM jsonb_to_recordset($known -> 'endpoints') AS e (name text, provider text, builtin_handlers boolean)
 ), in_c AS (
   SELECT * FROM jsonb_to_recordset($known -> 'in_c') AS c (provider text, event_type text)
 ), bound AS (
@@ -24,6 +24,6 @@ SELECT e.name, coalesce(e.provider, h.provider), h.event_type, h.kind, h.name,
        CASE WHEN e.name IS NULL AND EXISTS (SELECT FROM endpoints) THEN 'unused'
             WHEN h.kind IS NULL THEN 'none bound' ELSE h.state END,
        h.transaction
-  FROM endpoints AS e FULL JOIN handlers AS h ON h.provider = e.provider
+  FROM endpoints AS e FULL JOIN handlers AS h ON h.provider = e.provider AND (h.kind = 'SQL' OR e.builtin_handlers)
  WHERE $endpoint::text IS NULL OR e.name = split_part($endpoint, '/', 1)
  ORDER BY e.name, 2, h.event_type, h.kind

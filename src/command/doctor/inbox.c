@@ -121,7 +121,7 @@ static void check_handlers(struct doctor *d, struct db *db, const struct conf *c
                           "%s has no handler, so its events are only stored: bind a function (see "
                           "%s)",
                           endpoint, installed_guide("configure/handlers.md", guide));
-        if (bindings_splits_built_in(conf, rows, row))
+        if (bindings_splits_built_in(rows, row))
             doctor_report(d, DOCTOR_NOTE, "handlers", BINDINGS_SPLIT_FORMAT,
                           db_value(rows, row, BINDING_PROVIDER), type,
                           installed_guide("configure/handlers.md", guide));

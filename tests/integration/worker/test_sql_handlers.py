@@ -192,6 +192,16 @@ class Command(hook.Case):
         self.assertEqual(self.listed("--endpoint", "of-shopify"), [shop[:3] + ("yours(jsonb)", "renamed")])
         self.assertIn("\nshopify orders/*: the handler function was renamed: bind the new name", self.handlers())
 
+    def test_list_without_the_built_in_handlers(self):
+        self.write_conf("[endpoint of-stripe]\npath = /stripe\nprovider = stripe\nbuiltin_handlers = off\nsecret = " + hook.SECRET)
+        unused = (None, "invoice.paid", "C", None, "unused")
+        self.assertEqual(self.listed(), [("of-stripe", None, None, None, "none bound"), unused])
+        self.assertNotIn("have a handler", run("doctor", env=hook.environment(HOOKONCE_CONF=self.conf))[1])
+        self.db.sql(note("mine") + bind("invoice.paid", "mine(jsonb)"))
+        self.assertEqual(self.listed(), [("of-stripe", "invoice.paid", "SQL", "mine(jsonb)", "in force"), unused])
+        self.assertNotIn("stripe invoice.paid: ", self.handlers())
+        self.assertIn("1 event types have a handler", run("doctor", env=hook.environment(HOOKONCE_CONF=self.conf))[1])
+
     def test_list_of_older_tables(self):
         """Tables at version 6 hold a function's number. The list asks for hookonce migrate, which finds the name."""
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
