@@ -143,7 +143,10 @@ static void check_https(struct doctor *d, const struct web_server *server)
     if (host == NULL)
         return;
     snprintf(url, sizeof(url), "%s%s", host->url, path);
-    snprintf(file, sizeof(file), "%s, and reload %s", dashboard_file(server), server->unit);
+    snprintf(file, sizeof(file),
+             "the same block of %s, and reload %s. Outside that block, it would affect your "
+             "whole site",
+             dashboard_file(server), server->unit);
     installed_file(SNIPPET_EXAMPLES, server->dashboard.source, example);
     report_exposed(d, url, example, file);
 }

@@ -148,7 +148,8 @@ class OwnUrls:
         def verdict():
             self.web.restart()
             statuses = {self.web.request(path, "--interface", OUTSIDE)[0] for path in ("/hooks/", "/hookonce/dashboard/")}
-            return statuses, re.findall(r"note +dashboard +(\S+) asks for the password in clear text: copy .*\"(.*)\" from (\S+) into (\S+),", self.web.run("hookonce doctor", None))
+            advice = r"note +dashboard +(\S+) asks for the password in clear text: copy .*\"(.*)\" from (\S+) into the same block of (\S+),"
+            return statuses, re.findall(advice, self.web.run("hookonce doctor", None))
         self.assertEqual(verdict(), ({403}, []))
         section = re.compile(r"(?ms)^( *)# No password over plain HTTP.*?^\1(}|</If>)\n")
         text = self.web.run("cat " + page)
