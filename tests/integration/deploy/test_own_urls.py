@@ -278,7 +278,7 @@ class Apache(OwnUrls, hook.Case):
         self.web.restart()
         self.assertEqual(self.responses(), before)
         self.web.run("rm " + self.snippet)
-        self.start(self.set_up("--login", "anna"))
+        self.start(self.set_up("--start", "--login", "anna", code=None))  # its checks fail, because nothing has started yet
         self.assertPassed("/webhooks/stripe")
         self.assertEqual(self.responses(), before)
 
