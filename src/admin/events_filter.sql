@@ -14,7 +14,7 @@ WITH search AS NOT MATERIALIZED (
    WHERE starts_with(event_id, $word) AND :period_filter
      AND EXISTS (SELECT FROM :stored_endpoints AS p, :search_prefixes AS prefixes, LATERAL (
                    SELECT event_id AS next FROM webhook_inbox
-                    WHERE (provider, endpoint) = (p.provider, p.endpoint) AND event_id >= prefix
+                    WHERE (provider, endpoint) = (p.provider, p.endpoint) AND event_id >= prefixes.prefix
                     ORDER BY event_id LIMIT 9) AS near
                   WHERE starts_with(lower(next), lower($word)))
   UNION ALL
