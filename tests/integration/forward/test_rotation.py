@@ -147,7 +147,7 @@ class Expiry(Rotation):
         self.assertEqual(self.post(TYPO, event_type="hookonce.selftest"), 200)
         self.drain_queue()
         self.drain_queue()
-        self.assertEqual(self.db.sql("SELECT verified_at FROM hookonce_rotations"), [(None,)])
+        self.assertEqual(self.db.count("hookonce_rotations", "verified_at IS NULL"), 1)
         self.assertTrue(self.accepts(OLD))
 
     def test_an_old_hookonce_secret_keeps_the_old_secret(self):
