@@ -12,7 +12,7 @@
 
 const char *events_filter_add_when(struct events_filter *filter, const char *text)
 {
-    const size_t len = strlen(filter->when);
+    const size_t len = strlen(filter->when), room = sizeof(filter->when) - len;
     char place[SCHEME_PLACE_MAX];
     const char *pattern, *wrong = condition_read(text + strspn(text, " \t"), place, &pattern);
     size_t pattern_len = strlen(pattern);
@@ -21,10 +21,11 @@ const char *events_filter_add_when(struct events_filter *filter, const char *tex
         return wrong;
     while (strchr(" \t", pattern[pattern_len - 1]) != NULL) /* as in a configuration file */
         pattern_len--;
-    if (len + strlen(place) + pattern_len + strlen("\n ") >= sizeof(filter->when))
+    if ((size_t)snprintf(filter->when + len, room, "%s%s %.*s", len > 0 ? "\n" : "", place,
+                         (int)pattern_len, pattern) >= room) {
+        filter->when[len] = '\0';
         return "has more than 4000 bytes of conditions";
-    snprintf(filter->when + len, sizeof(filter->when) - len, "%s%s %.*s", len > 0 ? "\n" : "",
-             place, (int)pattern_len, pattern);
+    }
     return NULL;
 }
 
