@@ -111,7 +111,7 @@ class Backlog(hook.Case):
     def test_many_skipped_messages_after_many_others(self):
         self.site.grow_history(10000)
         self.db.sql("UPDATE outbox SET published_at = now(), skipped_at = now() WHERE id > -8000; CLUSTER outbox USING outbox_pkey; ANALYZE")
-        self.assertLess(self.cost("outbox -n 1 --state skipped"), 100)
+        self.assertLess(self.cost("outbox -n 1 --state skipped", BUFFERS + " WHERE relname = 'outbox'"), 27)
 
     @hook.slow
     def test_skipped_messages_and_failed_events_without_statistics(self):
