@@ -36,9 +36,11 @@ copy_source() {
     chmod 700 "$root$home"
 }
 
-# Runs a command in the source's directory, with the environment of the user's login.
+# Runs a command in the source's directory, with the environment of the user's login. The root is moved to /, because a
+# process in a plain chroot may not create a user namespace, and leaves the chroot when it enters a mount namespace.
 within() {
-    chroot "$root" setpriv --reuid "$user" --regid "$user" --init-groups env -i --chdir="$checkout" \
+    unshare --mount sh -ec 'cd "$0"; mount --move . /; exec chroot . "$@"' "$root" \
+        setpriv --reuid "$user" --regid "$user" --init-groups env -i --chdir="$checkout" \
         LANG=C.UTF-8 HOME="$home" PATH="$path" CI="${CI:-}" $other_server "$@"
 }
 
