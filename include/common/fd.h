@@ -11,6 +11,11 @@
  * Call close yourself if the descriptor holds a lock, or if the result of close matters. */
 #define SCOPED_FD __attribute__((cleanup(fd_release))) int
 
+/* GCC's analyzer assumes that the -1 of a failed socket call is closed here. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 13
+#pragma GCC diagnostic ignored "-Wanalyzer-fd-double-close"
+#endif
 UNUSED static inline void fd_release(const int *fd)
 {
     const int cause = errno;
@@ -19,5 +24,6 @@ UNUSED static inline void fd_release(const int *fd)
         close(*fd);
     errno = cause;
 }
+#pragma GCC diagnostic pop
 
 #endif

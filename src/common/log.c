@@ -142,6 +142,11 @@ static bool write_file(const char *line, size_t len)
     return written;
 }
 
+/* GCC's analyzer assumes that a new socket can be negative, even after the check. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 13
+#pragma GCC diagnostic ignored "-Wanalyzer-fd-leak"
+#endif
 /* Writes without waiting: the C library's syslog() waits while the log's reader is busy. */
 static bool write_syslog(int level, const char *line, size_t len)
 {
@@ -165,6 +170,7 @@ static bool write_syslog(int level, const char *line, size_t len)
     return text_len > 0 && sendto(fd, text, (size_t)text_len, MSG_DONTWAIT | MSG_NOSIGNAL,
                                   (const struct sockaddr *)&log, sizeof(log)) > 0;
 }
+#pragma GCC diagnostic pop
 
 static void log_write(int level, const char *line, size_t len)
 {

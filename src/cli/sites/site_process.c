@@ -206,6 +206,11 @@ void site_process_prepare(void)
     (void)getgrouplist("root", 0, &group, &count);
 }
 
+/* GCC's analyzer assumes that pipe can return a negative descriptor. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 13
+#pragma GCC diagnostic ignored "-Wanalyzer-fd-leak"
+#endif
 static void close_all(int fds[SITE_PIPES])
 {
     for (int i = 0; i < SITE_PIPES; i++) {
@@ -214,6 +219,7 @@ static void close_all(int fds[SITE_PIPES])
         fds[i] = -1;
     }
 }
+#pragma GCC diagnostic pop
 
 static bool open_pipes(int ours[SITE_PIPES], int theirs[SITE_PIPES])
 {

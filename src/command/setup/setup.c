@@ -81,6 +81,11 @@ void setup_step(int *steps, const char *format, ...)
     putchar('\n');
 }
 
+/* GCC's analyzer takes the child's standard streams for leaks. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 13
+#pragma GCC diagnostic ignored "-Wanalyzer-fd-leak"
+#endif
 /* After su without a dash, the PATH lacks /usr/sbin. */
 static enum status run_into(const char *const *argv, int output, int errors)
 {
@@ -100,6 +105,7 @@ static enum status run_into(const char *const *argv, int output, int errors)
                ? ST_OK
                : ST_REFUSED;
 }
+#pragma GCC diagnostic pop
 
 enum status setup_run_program(const char *const *argv)
 {
