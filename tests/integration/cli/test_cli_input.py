@@ -15,6 +15,7 @@ import termios
 import unittest
 
 import hook
+import replaced_calls
 from cli_case import NO_WORKER, HandsCase, read_terminal
 
 LONG_ID = "c1453169-4b8d-68ac-94c3-f3a913654cfd"
@@ -58,6 +59,17 @@ class Typed(HandsCase):
         run = subprocess.run([hook.OPERATOR, "config", "keys"], env=hook.environment(), capture_output=True, text=True)
         self.assertGreater(len(re.findall(r"^\w+, (?:in \[|above)[^:]*: \w", run.stdout, re.M)), 30)
         self.assertIn("aggregate_type, in [sink NAME]: ", run.stdout)
+
+    @replaced_calls.needs_plain_allocator
+    def test_config_fails_if_it_cannot_build_its_output(self):
+        no_growth = replaced_calls.replace(self, "void *realloc(void *old, size_t size) { return size > 8192 ? NULL : REAL(realloc)(old, size); }")
+        self.write_conf(*("[endpoint e%d]\nprovider = stripe\nsecret = whsec_x\npath = /e%d" % (n, n) for n in range(40)))
+        for arguments in ("config", "keys"), ("config",):
+            with self.subTest(arguments):
+                self.assertGreater(len(self.hookonce(*arguments).stdout), 8192)
+                run = self.hookonce(*arguments, code=None, **no_growth)
+                self.assertEqual((run.returncode != 0, run.stdout), (True, ""))
+                self.assertIn("out of memory", run.stderr)
 
     def test_a_key_s_default_is_the_one_in_effect(self):
         """On a site that forwards to a URL, whose defaults differ from those of handlers and sinks."""
