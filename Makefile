@@ -16,6 +16,8 @@ ifeq ($(origin CC),default)
 CC = gcc
 endif
 OPT = -O2 -g
+# C23, under the name that the distributions' compilers also know. They build the package, the archives and the container.
+STD = -std=c2x
 # A newer compiler's or library's warning must not stop a user's build, so only .ci/run and make lint set this to -Werror.
 WERROR ?=
 B = build
@@ -39,7 +41,7 @@ CRYPTO_LIBS = $(call ask,CRYPTO_LIBS,--libs libcrypto)
 FCGI_LIBS = -lfcgi
 
 ALL_CPPFLAGS = -Iinclude -Isrc -I$(B) -D_DEFAULT_SOURCE $(CPPFLAGS)
-ALL_CFLAGS = -std=c11 $(OPT) $(WARN) $(HARDEN) $(SAN) $(CFLAGS)
+ALL_CFLAGS = $(STD) $(OPT) $(WARN) $(HARDEN) $(SAN) $(CFLAGS)
 ALL_LDFLAGS = $(HARDEN_LD) $(SAN) $(LDFLAGS)
 HOSTING_LIBS = -l:libjson-c.a $(CRYPTO_LIBS)
 LIBS = $(JSON_LIBS) $(CRYPTO_LIBS)

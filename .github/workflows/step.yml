@@ -34,13 +34,21 @@ jobs:
           persist-credentials: false
       # The workspace belongs to the runner's user.
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      # Debian 12 has no micromamba, and its Node is older than the libraries require.
+      # Debian 12 has no micromamba, and its GCC and Node are older than the checks require.
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      # With --sysroot=/, conda-forge's GCC uses Debian's headers and libraries. Its specs file would write its directory
+      # into every program, and the sanitizers need its own run-time libraries.
+      - run: |
+          micromamba create -q -y -p /opt/gcc-16 --override-channels -c conda-forge gcc_impl_linux-64=16
+          rm /opt/gcc-16/lib/gcc/*/*/specs
+          echo /opt/gcc-16/lib >/etc/ld.so.conf.d/gcc-16.conf && ldconfig
+          printf '#!/bin/sh\nexec /opt/gcc-16/bin/x86_64-conda-linux-gnu-gcc --sysroot=/ "$@"\n' | install /dev/stdin /usr/local/bin/gcc
+          ln -s gcc /usr/local/bin/cc
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       # The tests of the services give them the system's usual PATH, which lacks the directory of setup-node.
       - run: ln -s "$(command -v node)" "$(command -v npm)" "$(command -v npx)" /usr/local/bin/
       - run: .ci/run "$STEP"

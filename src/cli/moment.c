@@ -71,7 +71,7 @@ struct parts {
 /* Browsers and spreadsheets write times with no-break spaces. */
 static const char *skip_spaces(const char *text)
 {
-    static const char *const spaces[] = {" ", "\t", u8"\u00a0", u8"\u202f"};
+    static const char *const spaces[] = {" ", "\t", "\u00a0", "\u202f"};
 
     for (size_t i = 0; i < ARRAY_LEN(spaces);) {
         const size_t len = strlen(spaces[i]);

@@ -92,7 +92,7 @@ def known_tests(marks=""):
 
 
 def compiles(name, text, flags):
-    compiler = ["gcc", "-std=c11", "-D_DEFAULT_SOURCE", "-fsyntax-only", "-Werror=implicit-function-declaration", "-Iinclude", "-Isrc",
+    compiler = ["gcc", "-std=c2x", "-D_DEFAULT_SOURCE", "-fsyntax-only", "-Werror=implicit-function-declaration", "-Iinclude", "-Isrc",
                 "-I" + os.environ.get("B", "build"), "-iquote", os.path.dirname(name), *flags, "-x", "c", "-"]
     return subprocess.run(compiler, cwd=ROOT, input=text, text=True).returncode == 0
 

@@ -188,7 +188,7 @@ class Install(unittest.TestCase):
                                       text=True, env={"PATH": os.environ["PATH"], **env}).stdout
             compiled = re.search(r"(?m)^gcc .* -c .*/buf\.o .*$", said)[0]
             linked = re.search(r"(?m)^gcc .*-o \S*/hookonce .*$", said)[0]
-            for flag in ("-DA1", "-g0", "-Iinclude", "-std=c11", "-fstack-protector-strong", "-D_FORTIFY_SOURCE=2"):
+            for flag in ("-DA1", "-g0", "-Iinclude", "-std=c2x", "-fstack-protector-strong", "-D_FORTIFY_SOURCE=2"):
                 self.assertIn(flag, compiled.split())
             for flag in ("-Wl,-O1", "-pie"):
                 self.assertIn(flag, linked.split())

@@ -60,7 +60,7 @@ class Statements(unittest.TestCase):
                     printf("%%u=%%s ", p->type[i], p->value[i]);
             }
             int main(void) { show(%s); }""" % arguments
-        return self.run_here(compiler, "-std=c11", "-Ibuild", "-I" + hook.ROOT + "/include", "-xc", "-", *options, text=source)
+        return self.run_here(compiler, "-std=c2x", "-Ibuild", "-I" + hook.ROOT + "/include", "-xc", "-", *options, text=source)
 
     @hook.long
     def test_names_become_positions(self):
