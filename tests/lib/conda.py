@@ -17,7 +17,7 @@ import skips
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "hookonce", "conda")
 PROGRAMS = {"gitea": "gitea=1.25.5", "minio": "minio-server=2025.01.20.14.49.07", "docker-compose": "docker-compose=5.5.1",
-            "python": "python=3.13.16", "node": "nodejs=24.16.0", "mysqld": "mysql-server=8.4.2", "actionlint": "actionlint=1.7.12"}
+            "python": "python=3.13.16", "mysqld": "mysql-server=8.4.2", "actionlint": "actionlint=1.7.12"}
 # Debian 12 has no SQLAlchemy 2, and its mypy is too old for these packages' types.
 LIBRARIES = {"python": ("sqlalchemy=2.1.4", "greenlet=3.5.5", "psycopg=3.2.3", "psycopg-pool=3.3.0", "psycopg2=2.9.9", "asyncpg=0.31.0", "aiosqlite=0.22.1",
                         "pymysql=1.2.0", "django=6.0.3", "flask=3.1.3", "flask-sqlalchemy=3.1.1", "fastapi-core=0.136.3", "starlette=1.6.0",

@@ -5,8 +5,6 @@ import os
 import shutil
 import subprocess
 
-import hook
-
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "hookonce", "npm")
 
 
@@ -18,8 +16,6 @@ def install(*packages):
     os.makedirs(CACHE, exist_ok=True)
     with open(directory + ".lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if shutil.which("npm") is None:
-            subprocess.run([os.path.join(hook.TESTS, "packages.sh"), "nodejs", "npm"], check=True)
         if not os.path.exists(complete):
             shutil.rmtree(directory, ignore_errors=True)
             os.mkdir(directory)

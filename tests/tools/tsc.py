@@ -11,7 +11,7 @@ import sdk_node
 import skips
 
 SOURCES = pathlib.Path(hook.ROOT, "src/sdk/node")
-OPTIONS = {"strict": True, "noEmit": True, "allowJs": True, "checkJs": True, "module": "nodenext", "target": "es2022", "lib": ["es2023"],
+OPTIONS = {"strict": True, "noEmit": True, "allowJs": True, "checkJs": True, "module": "nodenext", "target": "es2025", "lib": ["es2025"],
            "types": ["node"], "allowImportingTsExtensions": True}
 
 with skips.outside_pytest(), tempfile.TemporaryDirectory() as name:

@@ -13,7 +13,6 @@ net.Socket.prototype.connect = function (...args) {
 };
 console.log = console.info = console.error;
 console.debug = () => {};
-globalThis.crypto ??= require("crypto").webcrypto; // Node 18
 
 const operations = {
   load: (sdk) => ({ verify: "verify" in sdk, sign: "sign" in sdk, types: sdk.types, lists: sdk.lists }),

@@ -9,8 +9,8 @@ import npm
 import presets
 import sdks
 
-# Beside sdks.PINNED.
-PACKAGES = "typescript@5.9.3 @lemonsqueezy/lemonsqueezy.js@4.0.0 payjp@2.3.0 plaid@47.0.0 postmark@5.1.0".split()
+# Beside sdks.PINNED. sample_types.js calls the compiler's JavaScript API, which TypeScript 7 lacks.
+PACKAGES = "typescript@6.0.3 @lemonsqueezy/lemonsqueezy.js@4.0.0 payjp@3.1.2 plaid@47.0.0 postmark@5.1.0".split()
 GITHUB = 'import("@octokit/webhooks/dist-types/types").WebhookEventDefinition<"%s">'
 LINEAR = 'import("@linear/sdk/dist/webhooks/index.mjs").EntityWebhookPayloadWith%sData'
 SQUARE = 'import("square/serialization").Payment%sEvent.Raw'
@@ -24,7 +24,7 @@ TYPES = {
                   for kind, name in (("subscription_created", "SubscriptionCreated"), ("payment_succeeded", "PaymentSucceeded"))},
     "clerk": 'import("@clerk/backend").WebhookEvent',
     "github": {"push": GITHUB % "push", "issues": GITHUB % "issues-opened", "pull_request": GITHUB % "pull-request-opened", "release": GITHUB % "release-published"},
-    "gocardless": 'import("gocardless-nodejs/types/Types").Event',
+    "gocardless": 'import("gocardless-nodejs/types/types/Types").Event',
     "lemonsqueezy": {"order_created": LEMON_SQUEEZY % "Order", "subscription_created": LEMON_SQUEEZY % "Subscription"},
     "line": 'import("@line/bot-sdk").webhook.Event',
     "linear": {kind: LINEAR % kind for kind in ("Issue", "Comment", "Project")},

@@ -119,7 +119,7 @@ class Sns(Shape):
         good = [make(SignatureVersion=version, **members) for version in "12" for make, members in (
             (self.message, {}), (self.message, {"Subject": "Zoë", "Message": "a\n\\ \0 \U0001f600"}), (self.subscription, {}))]
         messages = good + [{**message, "Message": "changed"} for message in good]
-        run = subprocess.run(npm.command(str(pathlib.Path(__file__).with_name("sns_validator.js")), "sns-validator@0.3.5"), text=True,
+        run = subprocess.run(npm.command(str(pathlib.Path(__file__).with_name("sns_validator.js")), "sns-validator@0.3.6"), text=True,
                              input=json.dumps({"ca": pem.decode(), "messages": messages}), capture_output=True, check=True)
         self.assertEqual(json.loads(run.stdout), [None] * 6 + ["The message signature is invalid."] * 6)
         self.assertEqual([self.post(message).status for message in messages], [200] * 6 + [400] * 6)

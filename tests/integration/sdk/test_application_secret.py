@@ -9,7 +9,6 @@ import sqlite3
 import subprocess
 import tempfile
 
-import conda
 import hook
 from forward_case import STRIPE, Forward, event
 from marking_route import key_is_signed
@@ -240,7 +239,7 @@ class Libraries(Site):
 
     def test_node(self):
         (self.dir / "app.mjs").write_text(NODE % self.sdk)
-        self.assertServesTwoProviders([conda.program("node"), "--no-warnings", "app.mjs", str(self.port)])
+        self.assertServesTwoProviders(["node", "--no-warnings", "app.mjs", str(self.port)])
 
     def test_php(self):
         (self.dir / "app.php").write_text(PHP % (self.sdk, self.sdk))

@@ -163,6 +163,6 @@ class Import(hook.Case):
         cases = [{"type": "Required<Pick<%s.InvoiceListParams, %s>>" % (invoices, " | ".join(map(json.dumps, query))), "value": query},
                  {"type": page_type, "value": page}, {"type": page_type, "value": {**page, "has_more": "no"}}]
         roots = [npm.install(sdks.PACKAGES["stripe"]) + "/node_modules"]
-        found = subprocess.check_output(npm.command(os.path.join(hook.TESTS, "integration/providers/sample_types.js"), "typescript@5.9.3"),
+        found = subprocess.check_output(npm.command(os.path.join(hook.TESTS, "integration/providers/sample_types.js"), "typescript@6.0.3"),
                                         input=json.dumps({"roots": roots, "cases": cases}), text=True)
         self.assertEqual(json.loads(found), [[], [], ["has_more is wrong"]])

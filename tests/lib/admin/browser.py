@@ -138,7 +138,7 @@ class Browser:
     def violations(self):
         """What axe-core finds, best practices included."""
         if not self.ask("'axe' in window"):
-            with open(os.path.join(npm.install("axe-core@4.10.3"), "node_modules/axe-core/axe.min.js")) as f:
+            with open(os.path.join(npm.install("axe-core@4.14.2"), "node_modules/axe-core/axe.min.js")) as f:
                 self.ask(f.read() + ";0")
         options = {"resultTypes": ["violations"]}
         return self.ask("axe.run(%s).then(r => r.violations.map(v => v.id + ': ' + v.nodes[0].html))" % json.dumps(options))

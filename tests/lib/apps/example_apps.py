@@ -24,7 +24,7 @@ def django(port):
 
 
 def node(port):
-    return [*npm.command(EXAMPLES / "orders.mjs", "pg@8.16.3"), str(port)]
+    return [*npm.command(EXAMPLES / "orders.mjs", "pg@8.23.1"), str(port)]
 
 
 def checkout(name):

@@ -6,7 +6,7 @@ import npm
 import stack_apps
 from app_databases import PostgreSQL
 
-PACKAGES = "@supabase/supabase-js@2.109.0", "stripe@23.4.0", "pg@8.16.3"
+PACKAGES = "@supabase/supabase-js@2.121.0", "stripe@23.4.0", "pg@8.23.1"
 FILES = stack_apps.EXAMPLES / "supabase"
 
 # Migrations run as "owner", because Supabase's user "postgres" is no superuser either.
@@ -75,7 +75,7 @@ class AsPrinted(stack_apps.Application):
         shutil.copy(FILES / "once.mjs", self.directory)
         self.write("route.mjs", guides.blocks("supabase", "Call it from the route")[0])
         # supabase-js demands WebSocket, which Node has by default only from version 22.
-        return ["node", "--experimental-websocket", shutil.copy(stack_apps.SOURCES / "supabase_app.mjs", self.directory)]
+        return ["node", shutil.copy(stack_apps.SOURCES / "supabase_app.mjs", self.directory)]
 
 
 class Rpc(AsPrinted):
