@@ -21,8 +21,8 @@ from bench import HERE, PATH, Responders, cpu, sh
 CONNECTIONS, RESPONDERS = 16, 2
 PG = "pg@8.23.1"
 PACKAGE = pathlib.Path(hook.ROOT, "src/sdk/node")
-PG_BOSS = "pg-boss@12.38.0"
-# The routes of application.mjs, with their packages.
+PG_BOSS = "pg-boss@12.45.0"
+# The routes of application.mjs, with their packages. DBOS's data source for Knex does not work with its SDK 5.
 ROUTES = {"hookonce": [PG], "hookonce_once": [PG], "pg-boss": [PG, PG_BOSS], "pg-boss-single": [PG, PG_BOSS],
           "dbos": [PG, "@dbos-inc/dbos-sdk@4.27.6", "@dbos-inc/knex-datasource@4.5.13", "knex@3.3.0"], "no-queue": [PG]}
 # The cases in which hookonce is in front of the application: their route, and their forward's further keys.

@@ -7,7 +7,6 @@ A run is timed by the ledger's rows, from the 1,000th to the last. That leaves o
 import collections
 import contextlib
 import pathlib
-import platform
 import statistics
 import subprocess
 import sys
@@ -19,9 +18,7 @@ import npm
 from bench import HERE
 
 WARM_UP = 1000
-# Both queues need a newer Node than Debian's.
-NODE = "node-linux-" + {"x86_64": "x64", "aarch64": "arm64"}[platform.machine()]
-PACKAGES = NODE + "@24.9.0", "pg@8.23.1", "pg-boss@12.38.0", "graphile-worker@0.18.0"
+PACKAGES = "pg@8.23.1", "pg-boss@12.45.0", "graphile-worker@0.18.1"
 EVENTS = """CREATE TABLE backlog AS
             SELECT jsonb_set($event$%s$event$::jsonb || jsonb_build_object('id', 'evt_' || n), '{data,object,id}', to_jsonb('in_' || n)) AS event
               FROM generate_series(1, %d) AS n"""
@@ -46,7 +43,7 @@ def prepare(name, build, url, jobs):
     """Creates the queue's tables, and returns the command of its worker."""
     if WORKERS[name].table == "webhook_inbox":
         return [build + "/hookonce", "worker", "--database", url, "--jobs", str(jobs)]
-    command = ["%s/node_modules/%s/bin/node" % (npm.install(*PACKAGES), NODE), npm.command(HERE + "/worker.mjs", *PACKAGES)[1], name, url, str(jobs)]
+    command = [*npm.command(HERE + "/worker.mjs", *PACKAGES), name, url, str(jobs)]
     subprocess.run([*command, "--install"], check=True)
     return command
 
