@@ -74,7 +74,6 @@ class AsPrinted(stack_apps.Application):
         (self.directory / "node_modules").symlink_to(npm.install(*PACKAGES) + "/node_modules")
         shutil.copy(FILES / "once.mjs", self.directory)
         self.write("route.mjs", guides.blocks("supabase", "Call it from the route")[0])
-        # supabase-js demands WebSocket, which Node has by default only from version 22.
         return ["node", shutil.copy(stack_apps.SOURCES / "supabase_app.mjs", self.directory)]
 
 
