@@ -9,6 +9,7 @@ import tempfile
 import unittest
 
 import copies
+import gateways
 import hook
 from replaced_calls import NO_DIGEST, needs_plain_allocator, replace
 from scheme_case import b64, mac
@@ -100,6 +101,20 @@ class Requests(copies.Case):
         self.assertCountEqual([request.headers["Hookonce-Event-Id"] for request in forwards], self.ids())
         for request in forwards:
             self.assertEqual(request.headers["X-Shopify-Hmac-Sha256"], b64(mac("k", request.body)))
+
+    @hook.slow
+    def test_a_valid_notification_is_not_rejected(self):
+        """A gateway's signature is in the body, which has to be decoded first."""
+        def notification(name, n):
+            variables, body = gateways.sign(name, gateways.payment(name, tag=str(1000 + n)))
+            return hook.variables(body, path="/webhooks/" + name, **variables), body
+
+        for name in gateways.PAYMENTS:
+            with self.subTest(name):
+                self.write_conf("spool = off", gateways.section(name))
+                statuses = {answer.status for answer in self.without_each_text(lambda n: notification(name, n))}
+                self.assertIn(500, statuses)
+                self.assertLessEqual(statuses, {None, 200, 500, 503})
 
     @hook.slow
     def test_a_wrong_request_stays_rejected(self):
