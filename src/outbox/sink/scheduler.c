@@ -53,6 +53,15 @@ static int64_t greater(int64_t a, int64_t b)
     return a > b ? a : b;
 }
 
+/* Where each tenant has its own URL, one route says nothing about the others. The two attempts of
+ * a route that hangs would use up the least limit, and hold up every tenant. */
+static bool adapts_limit(const struct conf_sink *sink)
+{
+    const char *url = sink->policy.url;
+
+    return sink->shares_turns && (url == NULL || strstr(url, CONF_TENANT_PART) == NULL);
+}
+
 void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink,
                          const struct outbox_policy *policy, int sinks)
 {
@@ -60,7 +69,7 @@ void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sin
 
     *scheduler = (struct sink_scheduler){
         .sink = sink, .policy = policy, .retries_lead_at = clock_ms() + QUEUE_POLL_MS};
-    scheduler->limit = sink->shares_turns ? LEAST_LIMIT : sink->concurrency;
+    scheduler->limit = adapts_limit(sink) ? LEAST_LIMIT : sink->concurrency;
     if (sink->has_soft_limit && getrlimit(RLIMIT_NOFILE, &files) == 0) {
         int64_t spare = (files.rlim_cur < INT32_MAX ? (int64_t)files.rlim_cur : INT32_MAX) / sinks;
 
@@ -362,7 +371,7 @@ void sink_scheduler_ended(struct sink_scheduler *scheduler, struct attempt *a)
 {
     bool overtaken = a->position < scheduler->last_success;
 
-    if (scheduler->sink->shares_turns)
+    if (adapts_limit(scheduler->sink))
         adapt_limit(scheduler, a);
     note_end(scheduler, a);
     note_availability(scheduler, a);

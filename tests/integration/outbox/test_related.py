@@ -155,6 +155,21 @@ class Related(Dispatch):
         self.drain()
         self.assertEqual((self.sent()[:2], self.published()), (["a1", "a1"], 1))
 
+    def test_tenants_pass_one_whose_own_route_hangs(self):
+        self.write_conf("[endpoint billing]", "path = %s/{tenant}" % hook.PATH, "provider = stripe", "secret = file:%s/{tenant}" % self.dir,
+                        "forward = " + self.route.url + "/{tenant}", "timeout = 3m")
+        self.held = {"a1", "b1"}
+        responder = self.responder()
+        self.start()
+        for tenant, name in ("acme", "a1"), ("acme", "b1"), ("zeta", "c1"):
+            with open(os.open(self.dir + "/" + tenant, os.O_WRONLY | os.O_CREAT, 0o600), "w") as secret:
+                secret.write(hook.SECRET)
+            body = hook.event("evt_" + name, "customer.subscription.updated", {"customer": "cus_" + name[0]})
+            self.assertEqual(responder.request(hook.signed(body, path=hook.PATH + "/" + tenant), body).status, 200)
+            hook.wait_for(lambda: name in self.sent())
+        hook.wait_for(lambda: self.published() == 1)
+        self.assertEqual(self.leased(), ["a1", "b1"])
+
     def test_tenants_are_unrelated_even_without_keys(self):
         self.test_one_tenant_does_not_fill_the_window("related = off")
 
