@@ -24,6 +24,8 @@ bool tenant_same_section(const char *a, const char *b) MUST_CHECK;
 /* Returns whether a filter selects the endpoint: a section's name also selects its tenants. In SQL
  * this is the part under_endpoint. */
 bool tenant_selects(const char *filter, const char *endpoint) MUST_CHECK;
+/* Returns whether a text contains {tenant}. NULL does not. */
+bool tenant_named_in(const char *text) MUST_CHECK;
 /* Appends a text with the tenant's name in place of each {tenant}. */
 void tenant_expand(const char *text, const char *tenant, struct buf *out);
 

@@ -2,6 +2,7 @@
  * secrets. */
 #include "common/audience.h"
 #include "common/url.h"
+#include "conf/tenant.h"
 #include "conf_keys.h"
 #include "http/loopback.h"
 #include "provider/credential.h"
@@ -202,11 +203,6 @@ static void check_custom_scheme(struct conf_reader *r, struct conf_endpoint *e)
 
 /* Endpoints whose path has {tenant}. No setting may let one tenant act as another. */
 
-static bool names_tenant(const char *text)
-{
-    return text != NULL && strstr(text, CONF_TENANT_PART) != NULL;
-}
-
 /* Returns whether a value has one of the permitted forms, in which {tenant} follows a slash and is
  * followed by a dot, a slash or nothing. A tenant's name contains neither, so two tenants can never
  * share a file. */
@@ -218,7 +214,7 @@ static bool is_tenant_file(const char *written)
     if (part == NULL || !conf_tenant_file(written, "x", path))
         return false;
     rest = part + strlen(CONF_TENANT_PART);
-    return part[-1] == '/' && strchr("./", *rest) != NULL && !names_tenant(rest) &&
+    return part[-1] == '/' && strchr("./", *rest) != NULL && !tenant_named_in(rest) &&
            strstr(rest, "/..") == NULL;
 }
 
@@ -256,7 +252,7 @@ static void check_overlap(struct conf_reader *r, const struct conf_endpoint *e)
 static void check_without_tenants(struct conf_reader *r, const struct conf_endpoint *e)
 {
     for (int i = 0; i < e->written.count; i++) {
-        if (names_tenant(e->written.of[i].text) && conf_file_of(e->written.of[i].text) != NULL)
+        if (tenant_named_in(e->written.of[i].text) && conf_file_of(e->written.of[i].text) != NULL)
             conf_error(r, e->written.of[i].line,
                        "secret has {tenant}, but path has not: write path = /webhooks/{tenant}");
     }
@@ -265,7 +261,7 @@ static void check_without_tenants(struct conf_reader *r, const struct conf_endpo
 void conf_find_tenants(struct conf *conf)
 {
     for (int i = 0; i < conf->count; i++)
-        conf->endpoints[i].has_tenants = names_tenant(conf->endpoints[i].path);
+        conf->endpoints[i].has_tenants = tenant_named_in(conf->endpoints[i].path);
 }
 
 /* Validates the keys that depend on whether an endpoint has tenants. */
@@ -287,7 +283,7 @@ static void check_tenants(struct conf_reader *r, struct conf_endpoint *e)
     if (conf_is_per_tenant(&e->written_certificate))
         conf_error(r, conf_line_of(e, "certificate"),
                    "certificate is the provider's, and the same for all tenants: remove {tenant}");
-    if (e->written_url != NULL && !names_tenant(e->written_url))
+    if (e->written_url != NULL && !tenant_named_in(e->written_url))
         conf_error(r, conf_line_of(e, "url"),
                    "url must contain {tenant}, because each tenant has its own URL");
     if (conf_given(e, "builtin_handlers") && e->builtin_handlers)

@@ -29,6 +29,11 @@ bool tenant_selects(const char *filter, const char *endpoint)
     return strncmp(filter, endpoint, len) == 0 && (endpoint[len] == '\0' || endpoint[len] == '/');
 }
 
+bool tenant_named_in(const char *text)
+{
+    return text != NULL && strstr(text, CONF_TENANT_PART) != NULL;
+}
+
 void tenant_expand(const char *text, const char *tenant, struct buf *out)
 {
     for (const char *part; (part = strstr(text, CONF_TENANT_PART)) != NULL;) {

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/text.h"
+#include "conf/tenant.h"
 #include "outbox/dispatch.h"
 #include "outbox/review_reasons.h"
 #include "postgres/fault.h"
@@ -279,9 +280,7 @@ double attempt_backoff(const struct attempt *a)
 
 const char *attempt_tenant_destination(const struct attempt *a)
 {
-    const char *url = a->sink->policy.url;
-
-    return url != NULL && strstr(url, CONF_TENANT_PART) != NULL ? a->message.tenant : NULL;
+    return tenant_named_in(a->sink->policy.url) ? a->message.tenant : NULL;
 }
 
 void attempt_destination(const struct attempt *a, char name[ATTEMPT_DESTINATION_MAX])

@@ -15,7 +15,8 @@
  * 4. A backlog keeps its spacing. If the attempt for an event from 9:00:00 has run for two seconds,
  *    later events may join it only if they arrived by 9:00:03, which allows one second of slack.
  *    After five seconds, an attempt holds up only related events.
- * 5. The limit on attempts adapts, from 2 to 16. See adapt_limit in sink/scheduler.c.
+ * 5. The limit on attempts adapts, from 2 to 16. See adapt_limit in sink/scheduler.c. If each
+ *    tenant has its own URL, the limit stays 16.
  *
  * The other rules concern failures at any sink that takes turns, and turns.sql applies them.
  * 6. A failed delivery steps out of the line until its retry is due. A sign of recovery

@@ -1,6 +1,7 @@
 #include "scheduler.h"
 
 #include "common/clock.h"
+#include "conf/tenant.h"
 #include "postgres/queue.h"
 #include "rate.h"
 
@@ -57,9 +58,7 @@ static int64_t greater(int64_t a, int64_t b)
  * a route that hangs would use up the least limit, and hold up every tenant. */
 static bool adapts_limit(const struct conf_sink *sink)
 {
-    const char *url = sink->policy.url;
-
-    return sink->shares_turns && (url == NULL || strstr(url, CONF_TENANT_PART) == NULL);
+    return sink->shares_turns && !tenant_named_in(sink->policy.url);
 }
 
 void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink,
