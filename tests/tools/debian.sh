@@ -60,13 +60,13 @@ run_demo() {
     }
 }
 
-# Runs the long tests, and the style checks whose verdict depends on the version of their tool. For this system's own
-# release, .ci/run does that.
+# Runs the long tests, and the style checks whose verdict depends on the version of a tool from Debian. For this
+# system's own release, .ci/run does that.
 check_other_stable_release() {
     [ "$release" != testing ] && ! grep -qsx "VERSION_CODENAME=$release" /etc/os-release || return 0
     within make test-long
     within make -s style-deps
-    within make -s "-j$(nproc)" check-format check-man check-scripts check-paths
+    within make -s "-j$(nproc)" check-format check-man check-scripts
 }
 
 cannot() {
