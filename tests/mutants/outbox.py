@@ -200,7 +200,7 @@ MUTANTS = {
          ["outbox/test_failure_isolation.py::Isolation::test_hung_requests_give_up_their_slots"]),
         ("outbox: a receiver that is down is flooded", [("src/outbox/sink/scheduler.c", "GAP_STEP_MS = 3", "GAP_STEP_MS = 0")],
          ["outbox/test_failure_isolation.py::Isolation::test_receiver_that_is_down"]),
-        ("outbox: a tenant's 410 stops all tenants", [("src/outbox/attempt.c", "!= NULL ? a->message.tenant", "== NULL ? a->message.tenant")],
+        ("outbox: a tenant's 410 stops all tenants", [("src/outbox/attempt.c", "return tenant_named_in(", "return !tenant_named_in(")],
          ["outbox/test_failure_isolation.py::Tenants::test_gone"]),
         ("outbox: a claim takes a held tenant's forwards", [("src/outbox/queue/claim.sql", "wanted.name || '/' || tenant NOT IN (TABLE held)", "true")],
          ["outbox/test_failure_isolation.py::Tenants::test_gone"]),
