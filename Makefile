@@ -324,8 +324,9 @@ uninstall: sdk ## remove the installed files (use the same PREFIX)
 		$(SDKDIR) $(PREFIX)/share/hookonce; do \
 		rmdir $(STAGE)$$folder 2>/dev/null || true; done
 
+# lighttpd's unit and the run scripts reload with kill and pkill, which procps provides.
 deps: ## install the build dependencies, PostgreSQL, a web server if there is none, and spawn-fcgi without systemd
-	@tests/packages.sh $(BUILD_PACKAGES) ca-certificates postgresql httpd $(if $(wildcard /run/systemd/system),,$(INIT_PACKAGES))
+	@tests/packages.sh $(BUILD_PACKAGES) ca-certificates procps postgresql httpd $(if $(wildcard /run/systemd/system),,$(INIT_PACKAGES))
 
 run: ## install dependencies, build, and run a local demo
 	@tests/packages.sh $(if $(DATABASE_URL),$(PACKAGES:postgresql=postgresql-client),$(PACKAGES))

@@ -20,7 +20,7 @@ from container import Container
 
 GUIDE_PACKAGES = "php-cli php-sqlite3 sqlite3 caddy ca-certificates"
 ANSWERS = (("Provider", ""), ("URL path", ""), ("Web server", ""), ("Database", ""), ("secret", hook.SECRET))
-PACKAGE_NEEDS = "--install-recommends postgresql libcurl4 libfcgi0ldbl libjson-c5 "
+PACKAGE_NEEDS = "--install-recommends postgresql procps libcurl4 libfcgi0ldbl libjson-c5 "
 # blog.test serves files, and app.test is a proxy for an application. Both have webhook routes.
 TWO_SITES = r"""
 mkdir -p /var/www/blog/webhooks /var/www/app

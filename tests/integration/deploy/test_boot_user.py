@@ -19,14 +19,14 @@ FILES = "/etc/hookonce.* /var/lib/hookonce /var/log/hookonce"
 class Move(site_with_route.Checks):
     def start(self):
         """Installs the programs of this build, because the other tests compile them."""
-        libraries = "postgresql libcurl4 libfcgi0ldbl libjson-c5"
-        self.host = Container(["%s %s" % (site_with_route.PACKAGES, libraries)])
+        needs = "postgresql procps libcurl4 libfcgi0ldbl libjson-c5"
+        self.host = Container(["%s %s" % (site_with_route.PACKAGES, needs)])
         self.addCleanup(self.host.remove)
         self.host.create()
         subprocess.run(["make", "-s", "-C", hook.ROOT, "B=" + os.path.relpath(hook.BUILD, hook.ROOT), "install", "DESTDIR=%s" % self.host.root],
                        check=True, env={**os.environ, "MAKEFLAGS": ""})
         self.host.boot()
-        self.create_site(libraries)
+        self.create_site(needs)
         said = self.host.run("echo %s >secret\n%s" % (hook.SECRET, guides.blocks("install", "Set up an endpoint")[0]))
         self.login = "%s:%s" % re.search(first_hour.LOGIN, said).groups()
 

@@ -27,6 +27,7 @@ class Targets(unittest.TestCase):
         self.assertLessEqual({"apache2", "nginx-light", "php-cli", "prometheus", "systemd"}, requested("test-long") - requested("test"))
         self.assertNotIn("lighttpd", requested("deps"))
         self.assertIn("ca-certificates", requested("deps"))  # libcurl only recommends it, and the README forwards over HTTPS
+        self.assertIn("procps", requested("deps"))  # a minimal Debian cannot reload lighttpd without it
 
     def test_deb_installs_the_build_dependencies(self):
         with open(os.path.join(hook.ROOT, "httpd-conf/packaging/debian/control")) as f:

@@ -5,7 +5,7 @@ import unittest
 import first_hour
 import hook
 
-PACKAGES = "lighttpd php-cli procps"
+PACKAGES = "lighttpd php-cli"
 # The application notes the id of each event that it gets.
 APPLICATION = r"""
 echo '<?php file_put_contents("/srv/events", json_decode(file_get_contents("php://input"))->id . "\n", FILE_APPEND);' >/srv/route.php
