@@ -114,11 +114,12 @@ class Deferring(hook.Case):
         self.assertFalse(is_read(connection))
         return connection
 
-    def assert_accepts(self, pool=None):
-        """A request is served while the occupied processes still wait for their bodies, which they do for ten seconds."""
+    def assert_accepts(self, releases, pool=None):
+        """A request is served while the occupied processes still wait for their bodies, which they do for ten seconds.
+        If it had waited until one of them gave up, that one's release would fail."""
         self.assertAnswer((pool or self.pool).deliver(self.payment()), 200, "processed")
-        for pid in self.first, self.second:
-            self.assertFalse(is_idle(pid))
+        for release in releases:
+            release()
 
     def test_requests_wait_for_a_batch(self):
         """Also in the sandbox."""
@@ -150,11 +151,11 @@ class Deferring(hook.Case):
 
     def test_hung_processes(self):
         """A process that waits for a hung site looks the same to the others."""
-        self.occupy_two()
+        releases = self.occupy_two()
         waiting = self.send_deferred()
         self.advance_clock()
         self.assert_processed(waiting)
-        self.assert_accepts()
+        self.assert_accepts(releases)
 
     def test_killed_processes(self):
         self.occupy_two()
@@ -174,19 +175,14 @@ class Deferring(hook.Case):
         release = self.occupy(self.first)
         self.advance_clock()
         release()
-        self.occupy_two()
-        self.assert_accepts()
+        self.assert_accepts(self.occupy_two())
 
     def test_another_socket(self):
-        self.occupy_two()
-        self.assert_accepts(self.responder())
+        self.assert_accepts(self.occupy_two(), self.responder())
 
     def check_separate_work(self):
         """All processes accept, until the pool has had no such work for a second."""
-        releases = self.occupy_two()
-        self.assert_accepts()
-        for release in releases:
-            release()
+        self.assert_accepts(self.occupy_two())
         for pid in self.running:
             self.serve(pid, self.payment())
         self.advance_clock()
