@@ -96,11 +96,13 @@ class Rule(Case):
             self.arrive(name, 90 - int(name), thing=name)
         self.forward("order = body:customer", "latest = on")
         self.arrive("3", 60, customer=7)
+        self.arrive("4", 20, customer=8)
         self.forward("order = body:thing", "latest = on")
-        self.arrive("4", 30, thing=7)
-        self.assertCountEqual(self.sent(), "1234")
+        self.arrive("5", 30, thing=7)
+        self.arrive("6", 30, thing=8)  # older than 4, whose key was 8 under the other order
+        self.assertCountEqual(self.sent(), "123456")
         self.cli("forward", "replay", "--forward", "app", "--since", "1h", "--yes")
-        self.assertCountEqual(self.sent(), "1234")
+        self.assertCountEqual(self.sent(), "123456")
 
     @hook.long
     def test_removing_the_key_stops_discarding(self):
