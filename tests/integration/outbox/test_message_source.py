@@ -26,12 +26,14 @@ class Source(Dispatch):
         right = "(source_provider, source_endpoint, source_event_id) = ('stripe', 'billing', aggregate_id)"
         self.assertEqual(self.db.count("outbox", right), len(BODIES))
         self.assertLess(int(self.db.one("SELECT count(DISTINCT xmin::text) FROM outbox")), len(BODIES), "transactions are shared")
-        self.assertEqual(self.db.count("outbox", "event_type = 'Late' AND source_event_id IS NULL"), 8)
+        self.assertEqual(self.db.count("outbox", "event_type = 'Late' AND source_event_id IS NULL"), len(BODIES))
 
     def add_deferred_trigger(self):
         """A deferred trigger runs after the batch's last event, which is not its source."""
         self.db.sql("CREATE FUNCTION late() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN %s; RETURN NULL; END $$;"
-                    "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON invoices INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION late()"
+                    "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON invoices INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION late();"
+                    "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON outbox INITIALLY DEFERRED FOR EACH ROW"
+                    " WHEN (NEW.event_type = 'OrderSent') EXECUTE FUNCTION late()"
                     % (WRITE % ("NEW.id", "Late")))
 
     def test_batch(self):

@@ -105,6 +105,10 @@ class Site(Case):
         with servers.Lock(self.db, "LOCK invoices"):
             self.until(DENIED, lambda: self.pay(pool, locked))
             self.assertAnswer(self.pay(pool, once), 200, "accepted")
+        self.recover(pool, locked)
+        with servers.Lock(self.db, "LOCK webhook_inbox"):  # this also denies requests that could defer their handler
+            self.until(DENIED, lambda: self.pay(pool, locked))
+        self.assertAnswer(self.pay(pool, once), 200, "accepted")
 
     @hook.slow
     def test_plain_cgi(self):
