@@ -117,6 +117,17 @@ class Latest(Case):
         self.cli("forward", "app", "--since", "1h", "--yes")
         self.assertEqual(self.sent(), ["b"])
 
+    def test_newer_event_during_a_crashed_attempt(self):
+        """The lease keeps the older forward in the queue, so only its next claim can supersede it."""
+        self.forward("latest = on")
+        self.deliver(event("1"))
+        self.db.place()
+        self.db.set_state("sending")
+        self.deliver(event("2"))
+        self.db.place()
+        self.db.sql("UPDATE hookonce_queue SET available_at = now()")
+        self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["2"], ["1"]))
+
     def test_stale_request_is_not_applied(self):
         self.forward("latest = on")
         for name in "12":
