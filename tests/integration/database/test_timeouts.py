@@ -61,6 +61,8 @@ class Abandoned(worker_case.WorkerCase):
         direct, self.db.url = self.db.url, url
         self.configure("sync", "patience = 2s")
         self.db.url = direct
+        # After a failure, the backend would block the other clean-ups for good.
+        self.addCleanup(self.db.sql, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'")
         self.assertAnswer((deliver or self.cgi)(EVENT), 503, "database_timeout")
         hook.wait_for(lambda: not waiting(self.db, "PgSleep"), what="the backend to end")
         bind_body(self.db, "NULL")
