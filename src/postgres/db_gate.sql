@@ -43,17 +43,16 @@ SELECT concat(current_database(), ' ', encode(timestamptz_send(min(applied_at)),
 -- name: db_gate_catalogue
 -- with: gate
 -- The same check for a role that sees no row of hookonce_versions, such as the purge role of
--- db/roles.sql. It must change with DB_SCHEMA_OLDEST and DB_SCHEMA_OLDEST_RECEIVING. From version 52 on, there is park_reason
--- but no has_addresses. Version 54 has paused_by_restore, and only the versions 50 and 51 have hookonce_exemptions.
+-- db/roles.sql. It must change with DB_SCHEMA_OLDEST and DB_SCHEMA_OLDEST_RECEIVING. From version 54 on, there is
+-- paused_by_restore, and only version 54 has hookonce_rotations. Both are looked up in the inbox's own schema, because
+-- the search_path may also reach another installation.
 -- It also asks for a function: a copy without functions has lost its keys and triggers too.
 SELECT current_database(), to_regclass('webhook_handlers')::oid,
-       CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_proc ON pronamespace = relnamespace
-                          WHERE inbox.oid = 'webhook_inbox'::regclass AND proname = 'hookonce_binding_removed')
-                 AND EXISTS (SELECT FROM pg_attribute
-                              WHERE attrelid = 'webhook_inbox'::regclass AND attname = 'park_reason')
-                 AND (NOT EXISTS (SELECT FROM pg_attribute
-                                   WHERE attrelid = to_regclass('hookonce_index') AND attname = 'has_addresses')
-                      AND ($oldest = 50 OR EXISTS (SELECT FROM pg_attribute
-                                                    WHERE attrelid = to_regclass('hookonce_sinks') AND attname = 'paused_by_restore'))
-                      OR $oldest = 50 AND to_regclass('hookonce_exemptions') IS NOT NULL)
+       CASE WHEN EXISTS (SELECT FROM pg_proc WHERE pronamespace = inbox.relnamespace AND proname = 'hookonce_binding_removed')
+                 AND EXISTS (SELECT FROM pg_class AS sinks JOIN pg_attribute ON attrelid = sinks.oid
+                              WHERE sinks.relnamespace = inbox.relnamespace AND sinks.relname = 'hookonce_sinks'
+                                AND attname = 'paused_by_restore')
+                 AND $oldest >= 54
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer
+  FROM pg_class AS inbox
+ WHERE inbox.oid = 'webhook_inbox'::regclass

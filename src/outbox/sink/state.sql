@@ -3,13 +3,13 @@
 -- import: outbox/sink/route.sql
 
 -- name: sink_state_list
--- Lists the held sinks, with the HOLD_ columns of state.c. An earlier release's table lacks paused_by_restore.
+-- Lists the held sinks, with the HOLD_ columns of state.c.
 SELECT name, paused_at IS NOT NULL, gone,
        floor(extract(epoch FROM coalesce(paused_at, failed_at, now()))),
        floor(extract(epoch FROM now())),
        CASE WHEN paused_at IS NULL THEN error ELSE pause_note END,
-       paused_at IS NOT NULL AND to_jsonb(s) @> '{"paused_by_restore": true}'
-  FROM hookonce_sinks AS s
+       paused_at IS NOT NULL AND paused_by_restore
+  FROM hookonce_sinks
  WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
  ORDER BY name
 

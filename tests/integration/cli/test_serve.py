@@ -107,7 +107,7 @@ class Serve(ServeCase):
     @hook.slow
     def test_it_migrates_an_inbox_of_the_previous_release(self):
         """Without the right to do so, it says who has it, and only receives."""
-        self.db = releases.database(self, 50)
+        self.db = releases.database(self, releases.PREVIOUS_SCHEMA)
         role = self.role()[1]
         self.db.sql("GRANT ALL ON ALL TABLES IN SCHEMA public TO {0}; GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO {0};"
                     "GRANT ALL ON ALL FUNCTIONS IN SCHEMA public TO {0}".format(role))

@@ -8,9 +8,9 @@ import subprocess
 import hook
 import postgres
 import releases
+from releases import NEWEST
 
 STUB = "CREATE OR REPLACE FUNCTION hookonce_once(sink text, event_id text) RETURNS boolean LANGUAGE sql AS 'SELECT true'"
-NEWEST = max(int(name[:3]) for name in os.listdir(os.path.join(hook.ROOT, "db/migrations")))
 
 
 def for_each(statement, query):
@@ -235,7 +235,7 @@ class Remains(Case):
             with self.subTest(version=version, damage=damage):
                 self.new_database(migrate=False)
                 self.db.sql(releases.migrations(version))
-                self.pay("old")
+                self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload) VALUES ('stripe', 'billing', 'evt_old', 'a', '{}')")
                 self.db.sql(damage)
                 self.assertRepairs(structure)
 

@@ -10,8 +10,8 @@ import unittest
 import hook
 import postgres
 import releases
+from releases import NEWEST
 
-NEWEST = len(os.listdir(os.path.join(hook.ROOT, "db/migrations")))
 # Replacing an object, or changing its owner or grants, gives its row another xmin.
 ROWS = """SELECT proname, xmin FROM pg_proc WHERE pronamespace = 'public'::regnamespace UNION ALL
           SELECT relname, w.xmin FROM pg_rewrite AS w JOIN pg_class AS c ON c.oid = ev_class WHERE relnamespace = 'public'::regnamespace"""

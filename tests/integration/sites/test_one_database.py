@@ -4,6 +4,7 @@ import os
 import subprocess
 
 import hook
+import releases
 from forward_case import STRIPE, Forward, event
 
 # Keeps the signatures and defaults, by which PostgreSQL resolves a call.
@@ -75,4 +76,4 @@ class OneDatabase(Forward):
         self.check(None, 30)
 
     def test_other_site_is_newer(self):
-        self.check(50, None)
+        self.check(releases.PREVIOUS_SCHEMA, None)

@@ -1,16 +1,15 @@
 """The schema gate: responders also run on the previous release's schema. On any schema that is too old for them, programs change
 nothing, lose nothing, and ask for migrate."""
-import glob
 import json
 import os
 import pathlib
-import re
 import subprocess
 
 import hook
 import pooler
 import releases
 import senders
+from releases import NEWEST, PREVIOUS_SCHEMA
 
 DASHBOARD = os.path.join(hook.BUILD, "hookonce-page.cgi")
 REMEDY = "hookonce migrate"
@@ -41,9 +40,8 @@ class Outdated(releases.Old):
 
     @classmethod
     def prepare_template(cls):
-        for path in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[int(cls.left[1:]):cls.version]:
-            with open(path) as f:
-                cls.template.sql(f.read())
+        for path in releases.MIGRATIONS[int(cls.left[1:]):cls.version]:
+            cls.template.sql(path.read_text())
 
     def assertAsksForMigrate(self):
         for line in COMMANDS:
@@ -78,16 +76,14 @@ class Outdated(releases.Old):
 class OldestForReceiving(hook.Case):
     def test_a_payment_is_processed(self):
         """A statement that uses a later column would pass the gate, and then fail."""
-        header = pathlib.Path(hook.ROOT, "include/postgres/db.h").read_text()
-        self.db = releases.database(self, int(re.search(r"DB_SCHEMA_OLDEST_RECEIVING (\d+)", header)[1]))
+        self.db = releases.database(self, PREVIOUS_SCHEMA)
         for word in "processed", "duplicate":
             self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, word)
 
     def test_role_that_may_not_read_the_version(self):
         """The catalogue tells the versions apart."""
         role = self.role()[1]
-        latest = len(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))
-        for version, status, word in (49, 503, "schema_too_old"), (50, 200, "processed"), (latest, 200, "processed"):
+        for version, status, word in (PREVIOUS_SCHEMA - 1, 503, "schema_too_old"), (PREVIOUS_SCHEMA, 200, "processed"), (NEWEST, 200, "processed"):
             db = releases.database(self, version)
             db.sql("GRANT ALL ON ALL TABLES IN SCHEMA public TO {0}; GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO {0};"
                    "GRANT ALL ON ALL FUNCTIONS IN SCHEMA public TO {0}; REVOKE ALL ON hookonce_versions FROM {0}".format(role))
@@ -95,9 +91,9 @@ class OldestForReceiving(hook.Case):
 
 
 @hook.slow
-class Schema50(Outdated):
+class PreviousSchema(Outdated):
     """Only receiving works."""
-    version = 50
+    version = PREVIOUS_SCHEMA
 
     def test_commands(self):
         before = self.db.sql(CONTENTS)
@@ -135,15 +131,9 @@ class Schema50(Outdated):
         hook.wait_for(lambda: self.db.count("outbox", "delivered_to = '{mail}'") == 2, 60, "both messages")
 
 
-@hook.slow
-class PreviousSchema(Schema50):
-    """The last schema that is too old for all but a responder."""
-    version = int(re.search(r"define DB_SCHEMA_OLDEST (\d+)", pathlib.Path(hook.ROOT, "include/postgres/db.h").read_text())[1]) - 1
-
-
-class Schema49(Outdated):
+class TooOldForReceiving(Outdated):
     """The last schema that is too old for a responder. It would accept most statements."""
-    version = 49
+    version = PREVIOUS_SCHEMA - 1
 
     @hook.slow
     def test_spool_migrate_replay(self):
@@ -173,22 +163,27 @@ class Schema49(Outdated):
 
 
 @hook.slow
-class Schema40(Schema49):
+class Schema50(TooOldForReceiving):
+    version = 50
+
+
+@hook.slow
+class Schema40(TooOldForReceiving):
     version = 40
 
 
 @hook.slow
-class Schema24(Schema49):
+class Schema24(TooOldForReceiving):
     left, version = "v12", 24
 
 
 @hook.slow
-class Schema12(Schema49):
+class Schema12(TooOldForReceiving):
     left, version = "v12", 12
 
 
 @hook.slow
-class Schema6(Schema49):
+class Schema6(TooOldForReceiving):
     """Its versions are in schema_migrations."""
     left, version = "v6", 6
 
@@ -208,10 +203,10 @@ class Versions(hook.Case):
         between = pooler.Pooler(hook.SERVER + "/sock")
         self.addCleanup(between.close)
         responders = [self.responder(DATABASE_URL=between.url(self.db.name)) for _ in range(2)]
-        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 50")
+        self.db.sql("DELETE FROM hookonce_versions WHERE version >= %d" % PREVIOUS_SCHEMA)
         bodies = [hook.paid("evt_%d" % n, "in_%d" % n) for n in range(6)]
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 503, "schema_too_old")
-        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (50, 'restored')")
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (%d, 'restored')" % PREVIOUS_SCHEMA)
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 200, "processed")

@@ -73,7 +73,7 @@ def event_id(request):
 
 
 def confirm(request):
-    return 200, {"Hookonce-Applied": request.headers["Hookonce-Key"], "Hookonce-Library": "test/1.11.0; function"}, b""
+    return 200, {"Hookonce-Applied": request.headers["Hookonce-Key"], "Hookonce-Library": "test/2.0.0; function"}, b""
 
 
 @hook.slow

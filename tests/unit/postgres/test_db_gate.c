@@ -8,7 +8,7 @@
 static const struct db_limits limits = {.statement_ms = 5000};
 static const char insert_sql[] = "INSERT INTO written DEFAULT VALUES";
 static const char downgrade_sql[] = "DELETE FROM hookonce_versions WHERE version >= 40";
-static const char upgrade_sql[] = "INSERT INTO hookonce_versions (version, name) VALUES (54, 'x')";
+static const char upgrade_sql[] = "INSERT INTO hookonce_versions (version, name) VALUES (999, 'x')";
 
 /* Returns a session for preparing and inspecting the schema. */
 static struct db *owner_session(void)
