@@ -15,6 +15,11 @@ bool awaited_needs_key(const struct request *r) MUST_CHECK;
  */
 enum status awaited_choose_key(struct db *db, struct request *r) MUST_CHECK;
 
+/* A request whose object the responder fetches is a new event if that object has changed. Once its
+ * receipt, key, is processed, this finishes the receipts that were kept with an older state, so
+ * that no worker applies one later. A failure is only logged, because the request has succeeded. */
+void awaited_supersede(struct db *db, const struct request *r, const char *key);
+
 /* What a retry has found. Owns the event and the rows; releasing a zeroed struct is legal. */
 struct awaited {
     bool exists;            /* a receipt awaits the retry */

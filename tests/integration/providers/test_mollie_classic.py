@@ -1,15 +1,17 @@
 """Mollie's classic webhooks, under plain CGI and without a worker."""
 import json
+import subprocess
 
 import hook
 import mollie
+import postgres
 import receiver
 from scheme_case import Shape
 
 PATH = "/webhooks/mollie-classic"
 
 
-class MollieClassic(Shape):
+class Site(Shape):
     def setUp(self):
         super().setUp()
         self.api = mollie.Api()
@@ -37,6 +39,8 @@ class MollieClassic(Shape):
         self.addCleanup(server.close)
         return server.url + PATH
 
+
+class MollieClassic(Site):
     def test_every_delivery_has_the_current_state(self):
         for status in "authorized", "paid", "paid":
             self.api.objects["tr_1"] = {"status": status, "webhookUrl": "?secret=" + mollie.SECRET, "metadata": ["\0", mollie.SECRET]}
@@ -96,3 +100,107 @@ class MollieClassic(Shape):
             self.assertEqual((run := self.hookonce(*command, code=None)).returncode, 0, run)
         self.assertEqual((self.seen(), self.api.requests), (["paid"], []))
         self.assertIn("has no api_key", self.refused(self.api.section.replace("api_key", "# api_key")))
+
+
+class FailingHandler(Site):
+    """Mollie's calls are all equal, so only the fetched object says whether a call repeats a kept event."""
+
+    def setUp(self):
+        super().setUp()
+        self.reject("authorized")
+
+    def reject(self, *statuses: str) -> None:
+        self.db.sql("ALTER TABLE seen DROP CONSTRAINT IF EXISTS accepts,"
+                    " ADD CONSTRAINT accepts CHECK (status <> ALL ('{%s}')) NOT VALID" % ",".join(statuses))
+
+    def call(self, status: str, word: str, id: str = "tr_1") -> None:
+        self.api.objects[id] = {"status": status}
+        self.assertAnswer(self.post(id), 500 if word == "handler_failed" else 200, word)
+
+    def run_worker(self) -> None:
+        self.db.sql("UPDATE webhook_inbox SET available_at = now() WHERE available_at < '9000-01-01'")
+        self.drain_queue(code=None)
+
+    def states(self) -> list[tuple[str, str]]:
+        return self.db.sql("SELECT w.payload #>> '{data,object,status}', r.state FROM hookonce_receipts AS r"
+                           " JOIN webhook_inbox AS w USING (provider, endpoint, event_id) ORDER BY w.received_at")
+
+    def test_the_next_state_is_applied(self):
+        self.call("authorized", "handler_failed")
+        self.call("paid", "processed")
+        self.assertEqual((self.seen(), self.db.count("webhook_variants")), (["paid"], 0))
+
+    def test_no_worker_applies_an_older_state_afterwards(self):
+        self.call("authorized", "handler_failed")
+        self.call("paid", "processed")
+        self.hookonce("status", "--check")
+        self.reject()
+        self.run_worker()
+        self.assertEqual(self.seen(), ["paid"])
+        (older,), (newer,) = self.db.sql("SELECT event_id FROM webhook_inbox ORDER BY received_at")
+        self.assertIn("its object is in event " + newer, self.hookonce("show", older).stdout)
+
+    def test_the_retry_applies_each_state_once_without_a_worker(self):
+        self.reject("authorized", "paid")
+        for status in "authorized", "authorized", "paid", "paid":
+            self.call(status, "handler_failed")
+        self.assertEqual(self.states(), [("authorized", "failing"), ("paid", "failing")])
+        self.reject()
+        self.call("paid", "processed")
+        self.hookonce("status", "--check")
+        self.run_worker()
+        self.assertEqual(self.seen(), ["paid"])
+
+    def test_a_worker_is_faster_than_the_retry(self):
+        for id, status, word in ("tr_1", "authorized", "duplicate"), ("tr_2", "paid", "processed"):
+            self.reject("authorized")
+            self.call("authorized", "handler_failed", id)
+            self.reject()
+            self.run_worker()
+            self.call(status, word, id)
+        self.assertEqual(self.seen(), ["authorized", "authorized", "paid"])
+
+    def test_a_state_that_returns_is_new(self):
+        self.call("authorized", "handler_failed")
+        self.call("open", "processed")
+        self.reject()
+        self.call("authorized", "processed")
+        self.assertEqual(self.seen(), ["open", "authorized"])
+
+    def test_only_an_applied_state_of_the_same_object_supersedes(self):
+        self.call("authorized", "handler_failed")
+        self.call("paid", "processed", "tr_2")
+        self.hookonce("trigger", "mollie-classic", "payment", "--id", "tr_1", "--url", self.gateway())
+        del self.api.objects["tr_1"]
+        self.assertAnswer(self.post(), 200, "parked")
+        self.assertEqual(self.states()[0], ("authorized", "failing"))
+
+    def test_a_state_that_was_stored_during_the_call_stays(self):
+        self.call("authorized", "handler_failed")
+        self.db.sql("UPDATE webhook_inbox SET received_at = now() + interval '1 min'")
+        self.call("open", "processed")
+        self.assertIn(("authorized", "failing"), self.states())
+
+    def test_a_locked_receipt_does_not_delay_the_next_state(self):
+        self.call("authorized", "handler_failed")
+        worker = postgres.Session(self.db.url)
+        self.addCleanup(worker.close)
+        worker.run("BEGIN; SELECT FROM webhook_inbox FOR UPDATE")
+        self.api.objects["tr_1"] = {"status": "paid"}
+        answer = self.post()
+        self.assertAnswer(answer, 200, "processed")
+        self.assertNotIn("cannot finish", answer.log)
+
+    def test_the_responder_s_role_resolves_a_dead_letter(self):
+        self.write_conf("handler_attempts = 2", self.api.section)
+        self.call("authorized", "handler_failed")
+        self.run_worker()
+        self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), 1)
+        _, role = self.role()
+        self.db.sql("GRANT ALL ON seen TO " + role)
+        subprocess.run(["psql", "-qX", "-v", "ON_ERROR_STOP=1", "-v", "responder=" + role, "-d", self.db.url,
+                        "-f", hook.ROOT + "/db/roles.sql"], check=True)
+        self.write_conf(self.api.section, database=self.db.url.replace("user=postgres", "user=" + role))
+        self.call("paid", "processed")
+        self.assertEqual(self.states(), [("authorized", "processed"), ("paid", "processed")])
+        self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), 0)
