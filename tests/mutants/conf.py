@@ -2,6 +2,8 @@
 
 MUTANTS = {
     1: (
+        ("the mark of an expired secret hits a later rotation", [("src/conf/rotation.c", "unlinkat(dirfd(directory), file->d_name, 0);", "continue;")],
+         ["forward/test_rotation.py::Marks::test_a_mark_ends_with_its_line"]),
         ("an unknown retry policy is trusted", [("src/conf/conf_defaults.c", "!conf_reports_failure(e) || conf_may_never_retry(e)", "!conf_reports_failure(e)")],
          ["receive/test_unknown_retries.py::UnknownRetries::test_an_outage_is_spooled"]),
         ("settings replace the destination of forward = URL", [("src/conf/conf_check_sink.c", "sink != NULL && sends_elsewhere(", "false && sends_elsewhere(")],
@@ -37,7 +39,7 @@ MUTANTS = {
         ("tenants' forwards use the application secret", [("src/conf/conf_query.c", "!sink->forwarded->has_tenants", "true")],
          ["sdk/test_application_secret.py::Signatures::test_tenants_and_forwards_with_a_secret_do_not_use_it"]),
         ("an expired secret stays valid", [("src/conf/rotation.c", "access(path, F_OK) == 0", "false")],
-         ["forward/test_rotation.py::Expiry::test_an_endpoint_without_forwards"]),
+         ["forward/test_rotation.py::Marks::test_an_expired_secret_stays_rejected"]),
         ("a secret beside a public key may be world-readable", [("src/conf/conf_file_mode.c", "holds == HOLDS_PUBLIC ||", 'strstr(text, "whpk_") ||')],
          ["providers/test_hints.py::PublicFiles::test_secrets_stay_protected"]),
         ("tenants share the ledger", [("src/conf/conf_check.c", "e->builtin_handlers = false;", "")],

@@ -2,14 +2,6 @@
 
 MUTANTS = {
     1: (
-        ("a test of a new secret is also signed with the old one", [("src/outbox/forward/request.c", "    endpoint.policy.secrets.count = endpoint.rotation.first_old;\n", "")],
-         ["forward/test_rotation.py::Expiry::test_waits_for_the_provider_and_for_each_route"]),
-        ("a confirmed rejection proves a new secret", [("src/outbox/forward/secret_test.c", "attempt_is_delivered(a) && a->result.delivered", "attempt_is_delivered(a)")],
-         ["forward/test_rotation.py::RejectedTests::test_a_confirmed_rejection_is_no_acceptance"]),
-        ("one event tests a new secret again and again", [("src/outbox/forward/secret_test.sql", "t.message <> $message AND ", "")],
-         ["forward/test_rotation.py::RejectedTests::test_a_slow_rejection_does_not_starve_the_event"]),
-        ("a rejected test of a new secret counts as an attempt", [("src/outbox/forward/secret_test.c", "        a->state = ATTEMPT_RETURNED;\n        a->verdict = VERDICT_OPEN;\n", "")],
-         ["forward/test_rotation.py::RejectedTests::test_the_event_keeps_its_place"]),
         ('a wrong echo confirms a forward', [('src/outbox/forward/key.c', 'strncasecmp(applied, key, FORWARD_KEY_LEN) != 0', '0')],
          ['forward/test_marks.py::Keys::test_wrong_echoes']),
         ("a replay keeps its key", [("src/outbox/queue/actions.sql", "WHEN $replays AND", "WHEN false AND $replays AND")],

@@ -1,15 +1,6 @@
 """Mutants of src/worker/, by guarantee. tests/tools/mutants.py describes the format."""
 
 MUTANTS = {
-    1: (
-        ("an old secret expires although a route rejects the new one", [("src/worker/rotation_progress.sql", " AND accepted)", ")")],
-         ["forward/test_rotation.py::Expiry::test_waits_for_the_provider_and_for_each_route"]),
-        ("an old secret is revoked unasked although the new one is mistyped",
-         [("src/command/setup/rotate_database.c", "return result == YES;", "return result != UNAVAILABLE;")],
-         ["forward/test_rotation.py::Command::test_revoke_asks_until_the_new_secret_is_known_to_work"]),
-        ("a sample proves a new secret", [("src/worker/rotation_progress.sql", " AND NOT w.test", "")],
-         ["forward/test_rotation.py::Expiry::test_a_sample_does_not_prove_the_secret"]),
-    ),
     6: (
         ("a worker does not look whether another one was faster", [("src/inbox/receive.sql", "WHEN w.processed_at IS NOT NULL THEN false", "")],
          ["claim/two_on_one_receipt"]),

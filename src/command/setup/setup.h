@@ -140,9 +140,7 @@ void setup_path_beside(const struct setup *s, const char *suffix, char path[CONF
 void setup_secret_path(const struct setup *s, char path[CONF_PATH_MAX]);
 /* Finds the secret's file to write, so that a symbolic link is kept. */
 enum status setup_follow_link(const char *path, char target[PATH_MAX]) MUST_CHECK;
-/* Writes the first unused path NAME.old-N.secret. */
-void setup_old_secret_path(const struct setup *s, char path[CONF_PATH_MAX]);
-/* Copies a secret's file that is about to be replaced to that path, and says so. */
+/* Copies a secret's file that is about to be replaced to NAME.old-N.secret, and says so. */
 enum status setup_keep_old_secret(const struct setup *s, const char *path) MUST_CHECK;
 /* Returns the length of a text's first lines, which end in LF, CRLF or CR. */
 size_t setup_lines_length(const char *text, int lines) MUST_CHECK;

@@ -31,7 +31,7 @@ class RootWithoutRole(Server):
     def test_rotate_reaches_the_database(self):
         self.host.run(SETUP)
         self.assertNotIn("audit log", self.host.run("S=whsec_the_new_secret SUDO_USER=kim hookonce rotate billing --secret env:S"))
-        self.assertIn("no worker has checked", self.host.run("hookonce rotate billing --revoke </dev/null", code=1))
+        self.assertIn("No recent event shows", self.host.run("hookonce rotate billing --revoke </dev/null", code=1))
         self.assertRegex(self.host.run("hookonce log"), "kim +1 +rotate billing")
 
 

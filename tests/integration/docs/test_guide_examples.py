@@ -214,7 +214,7 @@ class Tasks(GuideCase):
         self.env["SERVER_SOFTWARE"] = "Apache/2.4"  # which gets no routine lines
         self.assertEqual(self.cgi(hook.paid("evt_1"), "whsec_new").log, "")
         self.assertIn("secret=2", self.cgi(hook.paid("evt_1"), "whsec_old").log)
-        self.drain_queue()
+        self.write_conf(ENDPOINT, both.partition("old_secret")[0], database=DATABASE)
         self.assertAnswer(self.cgi(hook.paid("evt_1"), "whsec_old"), 400, "signature_mismatch")
 
     def test_custom_provider(self):

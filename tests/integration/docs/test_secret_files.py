@@ -1,5 +1,6 @@
 """The guides' commands that save a secret, typed on a server whose services run as the user hookonce."""
 import json
+import re
 import secrets
 import time
 import unittest
@@ -60,7 +61,7 @@ class SecretFiles(unittest.TestCase):
         self.assertEqual(result(), {("processed", 0)})
 
     def test_a_rotation_refuses_no_event(self):
-        rotate, shown = guides.blocks("security", "Rotate a secret")
+        rotate, shown, revoke, revoked = guides.blocks("security", "Rotate a secret")
         both = self.old, self.new
         self.restart_shop(self.old)
         self.assertArrives(self.old)
@@ -71,21 +72,19 @@ class SecretFiles(unittest.TestCase):
         time.sleep(RELOAD_SECONDS)
         self.assertArrives(*both)
         self.assertArrives(self.new)
-        self.assertIn("rejects the new one", self.type("sudo hookonce worker --drain; sudo hookonce causes"))
+        self.assertIn("still has an old secret", self.type("sudo hookonce worker --drain; sudo hookonce causes"))
         self.restart_shop(self.new)
-
-        def has_expired():
-            self.assertArrives(*both)
-            return "old secret" not in self.type("sudo hookonce causes")
-        hook.wait_for(has_expired, 60, "the expiry")
+        self.assertArrives(*both)
+        for file in "billing.rotated-1.secret", "application-secret":
+            self.assertPrivate("/etc/hookonce." + file, self.host.path("/etc/hookonce." + file).read_text().strip())
+        self.assertRegex(self.type(revoke.strip() + " --yes"), re.sub(r"\d\.", r"\\d.", re.sub(r"End the.*\n", "", revoked)))
+        self.assertFalse(self.host.path("/etc/hookonce.billing.rotated-1.secret").exists())
         time.sleep(RELOAD_SECONDS)
         self.assertEqual(self.type("sqlite3 shop.sqlite 'SELECT count(*) FROM orders'"), "%d\n" % self.events)
         self.assertEqual(self.deliver(self.old), (400, '{"error":"signature_mismatch"}\n'))
         self.type("sudo service hookonce restart")
         self.assertArrives(self.new)
         self.assertEqual(self.deliver(self.old), (400, '{"error":"signature_mismatch"}\n'))
-        for file in "billing.old-1.secret", "application-secret":
-            self.assertPrivate("/etc/hookonce." + file, self.host.path("/etc/hookonce." + file).read_text().strip())
 
     def test_only_the_services_can_read_the_saved_files(self):
         for guide, heading, section, value in (("missed-events", "Give hookonce an API key", "", "rk_test_1"),

@@ -622,7 +622,7 @@ def sink_paused(t):
 def rotation_unfinished(t):
     t.hookonce("rotate", "billing", "--secret", "env:NEW", NEW="whsec_mistyped")
     t.pay()
-    t.ok("worker", "--drain")
+    t.db.sql("UPDATE webhook_inbox SET received_at = received_at - interval '15 minutes'")
     yield "warning"
     yield t.hookonce("rotate", "billing", "--revoke", "--yes", "--secret", "env:OLD", OLD=hook.SECRET)
 
