@@ -132,6 +132,10 @@ struct preset {
     const char *keys;
 };
 
+/* Stands in for a preset where a command describes provider = hmac. preset_at and preset_find never
+ * return it, and such an endpoint's own member preset is NULL. */
+extern const struct preset preset_custom;
+
 /* Returns a level as a preset's file spells it. */
 const char *preset_evidence_name(enum preset_evidence evidence);
 /* Returns the n-th preset, sorted by name; NULL after the last. */

@@ -184,17 +184,15 @@ static void print_dispatcher_steps(const struct setup *s, const struct conf *con
  * shop's plugin would cause that itself, by registering its URL beside the endpoint's. */
 static void print_replace_advice(const struct preset *preset)
 {
-    const bool may_serve_shop = preset == NULL || preset->payments;
     char guide[CONF_PATH_MAX];
 
-    if (may_serve_shop)
+    if (preset->payments)
         printf("   If a shop's plugin serves the route, keep the plugin's URL instead, and follow\n"
                "   %s\n",
                installed_guide("start/shops.md", guide));
     printf("   %s %s already calls your route, replace that URL instead of\n"
            "   adding a second one, and keep its secret. With both, each event is applied twice.\n",
-           may_serve_shop ? "Otherwise, if" : "If",
-           preset != NULL ? preset->title : "the provider");
+           preset->payments ? "Otherwise, if" : "If", preset->title);
 }
 
 /* Without a forward, the events would never get to the route whose URL was replaced. */
@@ -210,16 +208,30 @@ static void print_route_advice(const struct setup *s)
                s->provider->title, s->name);
 }
 
+static void print_lines_to_complete(const struct setup *s, int *steps)
+{
+    char guide[CONF_PATH_MAX];
+
+    setup_step(steps, "Complete these lines in %s first:", s->conf);
+    for (const char *line = setup_lines_to_complete(s); *line != '\0';
+         line = text_next_line(line)) {
+        if (*line != '#' && *line != '\n')
+            printf("%.*s\n", (int)strcspn(line, "\n"), line);
+    }
+    if (s->provider == &preset_custom)
+        printf("   The comments beside them explain these and further keys. Examples are in\n"
+               "   %s\n",
+               installed_guide("configure/custom-providers.md", guide));
+}
+
 static void print_preparations(const struct setup *s, int *steps)
 {
     const char *path = s->path;
 
     if (s->server != NULL && s->root && path[0] == '/' && !setup_routes(s, path))
         setup_step(steps, "%s does not route %s: add it there.", s->server->responder.file, path);
-    if (s->existing != NULL || setup_lines_to_complete(s)[0] == '\0')
-        return;
-    setup_step(steps, "Complete these lines in %s first:", s->conf);
-    fputs(setup_lines_to_complete(s), stdout);
+    if (s->existing == NULL && setup_lines_to_complete(s)[0] != '\0')
+        print_lines_to_complete(s, steps);
 }
 
 /* The rule follows from the configuration as setup has left it. */
@@ -258,7 +270,7 @@ static void print_endpoint_steps(const struct setup *s, int *steps)
 
 static const struct preset *preset_of(const struct setup *s)
 {
-    return s->existing != NULL ? s->existing->preset : s->provider;
+    return s->existing != NULL ? setup_preset_of(s->existing) : s->provider;
 }
 
 /* Returns whether this run gives an endpoint its first forward. */
@@ -271,7 +283,7 @@ static void print_forward_advice(const struct setup *s, int *steps)
 {
     const struct preset *preset = preset_of(s);
 
-    if (!begins_to_forward(s) || preset == NULL || preset->forward_advice == NULL)
+    if (!begins_to_forward(s) || preset->forward_advice == NULL)
         return;
     setup_step(steps, "Before you go live, check whether this concerns your route:");
     text_paragraph(stdout, "", 3, preset->forward_advice);
@@ -328,7 +340,7 @@ static void print_service_steps(const struct setup *s, const struct conf *conf, 
                    can_start ? " with sudo hookonce setup --start, or by hand" : "");
         print_start_steps(s, conf);
     }
-    if (begins_to_forward(s) && !can_start)
+    if ((begins_to_forward(s) || s->drains) && !can_start)
         print_dispatcher_steps(s, conf, steps);
 }
 

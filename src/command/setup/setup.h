@@ -95,6 +95,8 @@ enum status setup_fit_interface(struct setup *s) MUST_CHECK;
 enum status setup_jobs_to_cron(const struct setup *s) MUST_CHECK;
 enum status setup_jobs_to_units(const struct setup *s) MUST_CHECK;
 
+/* Returns the endpoint's preset, or preset_custom if it has none. */
+const struct preset *setup_preset_of(const struct conf_endpoint *e) MUST_CHECK;
 /* Selects an endpoint of the existing configuration to be extended. */
 enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e) MUST_CHECK;
 /* Selects the endpoint on s->path, if there is one. Rejects input that would change a different

@@ -36,6 +36,15 @@ class DefaultDrain(Forward):
         self.assertEqual(len(self.app.requests), 1)
 
     @hook.long
+    def test_setup_with_a_forward_that_was_written_by_hand(self) -> None:
+        self.setup()
+        write(self.conf, read(self.conf) + "forward = " + self.app.url)
+        self.assertIn("Retries need this cron job", self.setup())
+        self.assertNotRegex(self.setup(), "drain|Next steps")
+        self.deliver(event("evt_1"))
+        self.assertEqual(len(self.app.requests), 1)
+
+    @hook.long
     def test_where_it_would_harm(self):
         """The user has decided, it would turn off the sandbox, or a dispatcher runs."""
         self.setup()

@@ -218,7 +218,7 @@ class Tasks(GuideCase):
         self.assertAnswer(self.cgi(hook.paid("evt_1"), "whsec_old"), 400, "signature_mismatch")
 
     def test_custom_provider(self):
-        self.write_conf(ENDPOINT, SECRET, self.example("custom-providers", "Add a custom provider", 1), database=DATABASE)
+        self.write_conf(ENDPOINT, SECRET, self.example("custom-providers", "Add a custom provider", 2), database=DATABASE)
         body, now = b'{"id": "d1", "event": "deployed"}', int(time.time())
         signature = "t=%d,v1=%s" % (now, hmac.new(b"acme-key", b"%d.%s" % (now, body), hashlib.sha256).hexdigest())
         request = hook.variables(body, path="/hookonce/deploys", headers={"X-Acme-Signature": signature})
