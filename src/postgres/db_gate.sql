@@ -52,7 +52,9 @@ SELECT current_database(), to_regclass('webhook_handlers')::oid,
                  AND EXISTS (SELECT FROM pg_class AS sinks JOIN pg_attribute ON attrelid = sinks.oid
                               WHERE sinks.relnamespace = inbox.relnamespace AND sinks.relname = 'hookonce_sinks'
                                 AND attname = 'paused_by_restore')
-                 AND $oldest >= 54
+                 AND ($oldest = 54 OR NOT EXISTS (SELECT FROM pg_class AS dropped
+                                                   WHERE dropped.relnamespace = inbox.relnamespace
+                                                     AND dropped.relname = 'hookonce_rotations'))
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer
   FROM pg_class AS inbox
  WHERE inbox.oid = 'webhook_inbox'::regclass
