@@ -45,6 +45,7 @@ extern const struct view_column export_field_columns[EXPORT_FIELDS];
 
 struct export_query {
     struct events_filter filter;
+    const char *rows; /* limits filter.ids to endpoints, as SCOPES_ROWS does; may be NULL */
     bool payloads;
     bool fields; /* export_write and export_follow set it for their format */
 };
@@ -58,6 +59,10 @@ struct export_visitor {
 
 enum status export_scan(struct db *db, const struct export_query *query,
                         const struct export_visitor *visitor) MUST_CHECK;
+
+/* Returns one value, which names the first few of the ids that no stored event has, or is null. ids
+ * are separated by newlines. The caller frees the rows. */
+enum status export_unknown_ids(struct db *db, const char *ids, struct db_rows **rows) MUST_CHECK;
 
 struct export_format {
     const char *name; /* the file name extension */

@@ -21,6 +21,11 @@ struct ids {
 enum status ids_read(struct command *c, enum ids_kind kind, struct ids *ids) MUST_CHECK;
 void ids_release(struct ids *ids);
 
+/* Finds the endpoints that a list of events has named. *named is then the value SCOPES_ROWS, which
+ * *rows owns, or NULL if the list has named none. */
+enum status ids_find_endpoints(const struct command *c, const struct ids *ids,
+                               struct db_rows **rows, const char **named) MUST_CHECK;
+
 /* Keeps an action on messages to the sink that their rows name. With a *sink, removes the rows of
  * other sinks. Otherwise sets it to that of the rows, or reports that they differ. */
 enum status ids_choose_sink(const struct command *c, struct ids *ids, const char **sink) MUST_CHECK;

@@ -9,9 +9,11 @@
 -- name: among_rows
 -- with: listed
 -- A part: the event is on the endpoint that its row of a list has named. $rows: "ENDPOINT ID", or "* ID" for any.
+-- begin: on_listed_endpoint
 ($rows::text IS NULL
  OR (endpoint || ' ' || event_id IN (SELECT unnest((SELECT $rows::text[])))) IS TRUE
  OR ('* ' || event_id IN (SELECT unnest((SELECT $rows::text[])))) IS TRUE)
+-- end: on_listed_endpoint
 
 -- name: whole_state
 -- A part: the state of the event of this row of webhook_inbox.

@@ -1,6 +1,7 @@
 -- The cursor of export.c and its optional parts. The filters are limited to one period.
 
 -- import: admin/sql_parts.sql
+-- import: admin/events_change.sql
 
 -- chosen: select_columns failure_hint join_payloads join_fields
 
@@ -12,13 +13,23 @@ DECLARE hookonce_export NO SCROLL CURSOR FOR
 :candidates
 :select_columns
   FROM (SELECT e.*
-          FROM (SELECT * FROM candidates WHERE :event_scope AND :failure_hint
+          FROM (SELECT * FROM candidates WHERE :event_scope AND :failure_hint AND
+                  -- include: on_listed_endpoint
                  ORDER BY received_at, event_id, endpoint, provider OFFSET 0) AS w,
                LATERAL :event_of_receipt AS e
          WHERE :events_matching) AS e
        :join_payloads
        :join_fields
  ORDER BY received_at, event_id, endpoint, provider
+
+-- name: export_unknown_ids
+-- with: filters
+-- The first few of the ids that no stored event has; null if there is none.
+SELECT string_agg(id, ', ' ORDER BY id)
+  FROM (SELECT unnest(string_to_array($ids, E'\n')) AS id
+        EXCEPT
+        SELECT event_id FROM webhook_inbox WHERE :event_scope
+        ORDER BY id LIMIT 10) AS unknown
 
 -- name: export_payloads
 CROSS JOIN LATERAL (SELECT payload, raw_body, request, purged_digest FROM webhook_inbox

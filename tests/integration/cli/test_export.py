@@ -52,6 +52,25 @@ class Export(HandsCase):
             self.assertCountEqual(unindexed, self.listed("find", word) or ["some"])
             self.assertEqual(self.ids("--search", word), unindexed)
 
+    def test_events_by_id(self) -> None:
+        self.db.sql(insert(120, received_at=SPREAD, endpoint="'a'") + ";" + insert(3, endpoint="'b'"))
+
+        def exported(*args: str, **more: str) -> list[str]:
+            return ["{endpoint} {event_id}".format(**e) for e in parse(self.ok("export", *args, **more))]
+        self.assertEqual(exported("evt_110", "evt_1"), ["a evt_1", "a evt_110", "b evt_1"])
+        self.assertEqual(exported("evt_1", "--endpoint", "b"), ["b evt_1"])
+        self.assertEqual(exported("-", stdin=self.ok("list", "--endpoint", "b")), ["b evt_1", "b evt_2", "b evt_3"])
+
+    def test_an_id_that_no_event_has(self) -> None:
+        self.db.sql(insert(12))
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        run = self.hookonce("export", "evt_1", "evt_none")
+        self.assertEqual(([e["event_id"] for e in parse(run.stdout)], run.stderr), (["evt_1"], "hookonce: not found: evt_none\n"))
+        for args in ["evt_"], [""], ["evt_1", "--type", "other"], ["evt_none", "--output", directory + "/export"]:
+            self.assertEqual(self.hookonce("export", *args, code=1).stdout, "")
+        self.assertEqual(os.listdir(directory), [])
+        self.assertIn("no ids", self.hookonce("export", "evt_1", "--follow", code=2).stderr)
+
     def test_a_search_that_ends_inside_a_row_of_the_index(self):
         """reconcile marks a receipt with an index row of its own, which lies inside the row that has the words."""
         self.db.sql(insert(9, received_at="now() - interval '10 hours' + n * interval '1 hour'", payload=CUSTOMER))
