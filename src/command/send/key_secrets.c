@@ -68,6 +68,7 @@ static bool forwards_have(const struct conf_endpoint *e, const struct scheme_pol
 static bool may_use_variable(const struct scheme_policy *given, const struct secrets *variable,
                              const char *url)
 {
+    static bool has_warned; /* send asks again for each event of an export */
     const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
     const struct conf_endpoint *e = NULL;
     char path[CONF_PATH_MAX], error[CONF_ERROR_MAX];
@@ -76,16 +77,14 @@ static bool may_use_variable(const struct scheme_policy *given, const struct sec
     conf_find(&lookup, path);
     if (path[0] != '\0' && conf_load(path, &lookup, &conf, error) == ST_OK)
         e = find_endpoint(conf, given);
-    if (e != NULL && !forwards_have(e, given, variable, url)) {
+    if (e == NULL || forwards_have(e, given, variable, url))
+        return true;
+    if (!has_warned)
         cmd_warn("HOOKONCE_SECRET is ignored, because the forwards of endpoint %s are not signed "
                  "with it: make it the application_secret of %s",
                  e->name, path);
-        return false;
-    }
-    if (e == NULL)
-        cmd_warn("the key is also signed with this shell's HOOKONCE_SECRET; real forwards are "
-                 "only if the configuration has it as application_secret or forward_secret");
-    return true;
+    has_warned = true;
+    return false;
 }
 
 struct secrets key_secrets_for(const struct conf_endpoint *endpoint,

@@ -7,7 +7,7 @@
 
 /* endpoint is NULL with --secret, which policy then has. The variable HOOKONCE_SECRET then stands
  * for application_secret or forward_secret, unless a configuration shows that real forwards lack
- * it; stderr says which. The result borrows its texts. */
+ * it; stderr then says so. The result borrows its texts. */
 struct secrets key_secrets_for(const struct conf_endpoint *endpoint,
                                const struct scheme_policy *policy, const char *url) MUST_CHECK;
 

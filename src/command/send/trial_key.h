@@ -17,6 +17,7 @@ struct trial_key {
     const struct conf_endpoint *endpoint; /* for whose forward the route stands; may be NULL */
     const char **last_verdict;            /* of a series, which reports only changes; may be NULL */
     bool rollback;                        /* the application must roll back */
+    bool forged;                          /* the last request was meant to be rejected */
     char key[FORWARD_KEY_LEN + 1];        /* of the last request */
 };
 
@@ -35,7 +36,8 @@ void trial_key_event_type(const struct scheme_signing *signing, const char *url,
 enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_signing *signing,
                                   const char *url, struct buf *lines) MUST_CHECK;
 
-/* Says on stderr whether the response confirms the key, unless it comes from hookonce itself. */
+/* Says on stderr whether the response confirms the key, unless it comes from hookonce itself.
+ * After a 403, says which secret must sign the key. */
 void trial_key_report(const struct trial_key *trial, const struct web_response *response,
                       bool success);
 

@@ -134,6 +134,24 @@ class Signatures(Site):
         self.hookonce("send", "--event", "evt_1", "--url", self.app.url + "/copy")
         self.assertEqual(self.signers(self.app.requests[-1]), [hook.SECRET, APPLICATION])
 
+    @hook.long
+    def test_an_export_is_sent_to_a_development_copy(self) -> None:
+        """On a laptop without a configuration. The variable is named once, and only if the route rejects the key."""
+        def send(*options: str, code: int, **variables: str) -> int:
+            run = self.hookonce("send", "--secret", "whsec_made_up", "--url", self.app.url + "/copy", *options, export, code=code, **variables)
+            return run.stderr.count("HOOKONCE_SECRET")
+        self.forward()
+        export = str(self.dir / "export")
+        for name in "evt_1", "evt_2":
+            self.deliver(event(name))
+        self.cli("export", "--payloads", "--output", export, "evt_1", "evt_2")
+        self.assertEqual(send(code=0, HOOKONCE_SECRET="made up"), 1)  # this configuration's forwards lack it
+        os.remove(self.conf)
+        self.app.answer = lambda request: 200 if self.signers(request, "made up") else 403
+        self.assertEqual(send(code=1), 1)
+        self.assertEqual(send("--forged", code=1), 0)
+        self.assertEqual(send(code=0, HOOKONCE_SECRET="made up"), 0)
+
 
 @hook.long
 class Setup(Site):
