@@ -80,8 +80,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_URL_FAILING] =
         {"url_failing", "failing", "route", REMEDY_DOCTOR,
          "exempt the URL from the site's password, redirects and firewall, or, if the site has moved, change the URL both at the provider and in base_url; then recover the events that the provider has given up"},
-    [FINDING_RESPONSES_SLOW] = {"responses_slow", "slow", "inbox", REMEDY_RESPONSE_TIMES,
-                                "speed up the handler or the database, or set mode = async"},
+    [FINDING_RESPONSES_SLOW] =
+        {"responses_slow", "slow", "inbox", REMEDY_RESPONSE_TIMES,
+         "check the load of the server, and the database's load, locks and connection time"},
     [FINDING_ENDPOINT_SILENT] =
         {"endpoint_silent", "silent", "inbox", REMEDY_DOCTOR,
          "check that the provider has the webhook enabled, and recover the missed events; if this finding remains after that, only a delivery from the provider ends it"},

@@ -21,8 +21,8 @@ SELECT * FROM endpoints ORDER BY endpoint
 
 -- name: response_times_slow
 -- Endpoints whose recent responses were often slow: the first four columns RULE_* of rules.h, then the
--- number of recent responses and the longest time. Recent means the last hour, extended back to 20
--- responses for a site with little traffic.
+-- number of recent responses, the longest time, and the providers that have a binding. Recent means the last hour,
+-- extended back to 20 responses for a site with little traffic.
 WITH hours AS (
   SELECT endpoint, hour, sum(responses) AS responses, sum(slow) AS slow, max(last_at) AS last_at,
          min(first_at) FILTER (WHERE slow > 0) AS first_slow, max(last_at) FILTER (WHERE slow > 0) AS last_slow,
@@ -39,7 +39,7 @@ WITH hours AS (
    GROUP BY 1
 )
 SELECT endpoint, extract(epoch FROM since)::bigint AS since, extract(epoch FROM latest)::bigint AS latest, slow,
-       responses, max_ms
+       responses, max_ms, (SELECT coalesce(string_agg(DISTINCT provider, ' '), '') FROM webhook_handlers) AS bound
   FROM recent
  WHERE (slow >= 3 AND slow >= 0.05 * responses OR slow = 2 AND responses <= 4)
    -- The endpoint has recovered if, at the earlier rate, three more responses would have been slow by now.

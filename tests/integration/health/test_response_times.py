@@ -84,6 +84,16 @@ class Finding(Case):
             self.history(*hours)
             self.assertEqual(self.codes(), ["responses_slow"] * warns, name)
 
+    def test_only_an_endpoint_with_handlers_is_told_to_speed_them_up(self) -> None:
+        def advises_on_handlers(keys: str) -> bool:
+            self.configure(keys)
+            advice, = (f["advice"] for f in self.findings() if f["code"] == "responses_slow")
+            return "handler" in advice
+        self.history((30, 0, 5), (2, 0, 1))
+        self.assertEqual([advises_on_handlers(keys) for keys in ("", "mode = async", "builtin_handlers = off")], [True, False, False])
+        self.handler("NULL")
+        self.assertTrue(advises_on_handlers("builtin_handlers = off"))
+
     def test_one_stall_is_a_notice(self):
         for hours, severity in ([(30, 0, 5)], "ok"), ([(30, 0, 5), (2, 0, 1)], "warning"):
             self.history(*hours)
