@@ -4,6 +4,7 @@ import shlex
 
 import cgi_site
 import first_hour
+import guides
 import hook
 import private_server
 
@@ -121,6 +122,16 @@ class Apache(Server, cgi_site.Checks):
     def check_is_cgi(self):
         super().check_is_cgi()
         self.host.run("ss -lxp | grep hookonce.fcgi", code=1)
+
+    def test_the_guides_save_a_secret_and_disable_the_module(self) -> None:
+        self.set_up()
+        save, _ = guides.blocks("monitoring", "Alerts in a chat")
+        self.host.run('sudoedit() { echo pasted >"$1"; }\n' + save)
+        self.assertEqual(self.host.run("sudo -u www-data cat /etc/hookonce.slack.secret"), "pasted\n")
+        self.host.run("sudo -u daemon test ! -r /etc/hookonce.slack.secret")
+        disconnect, disable = re.findall(r"`(sudo a2dis[^`]*)`", guides.read("install"))
+        self.host.run("%s && %s && service apache2 restart" % (disconnect, disable))
+        self.assertNotRegex(self.host.run("apache2ctl -M"), r" cgid?_module")
 
     def test_a_cgi_dashboard_in_the_responder_s_file_does_not_make_a_cgi_site(self):
         self.host.run("S=%s hookonce setup --yes --endpoint billing --path %s --secret env:S --login none --forward %s\n"

@@ -67,13 +67,21 @@ class AfterARestore(unittest.TestCase):
         self.deliver("evt_later", "duplicate")
 
     def test_on_a_new_server(self):
+        self.restore_on_a_new_server("")
+
+    def test_on_a_new_server_with_plain_cgi(self) -> None:
+        self.restore_on_a_new_server(" --cgi")
+        self.assertEqual(self.host.run("stat -c %G /etc/hookonce.conf /etc/hookonce.billing.secret"), "www-data\n" * 2)
+        self.assertIn("plain CGI", self.host.run("hookonce doctor", code=None))
+
+    def restore_on_a_new_server(self, option: str) -> None:
         old, self.host = self.host, self.install()
         for file in old.path(old.env["HOME"]).iterdir():
             if file.name.startswith(("hookonce.", "latest.")):
                 shutil.copyfile(file, self.host.path(self.host.env["HOME"], file.name))
         prepare, start = guides.blocks("restore", "Restore on a new server")
-        self.assertIn("/etc/hookonce.billing.key", self.host.run(prepare, code=3))
-        self.host.run("install -m 640 -g hookonce hookonce.billing.key /etc; hookonce backup verify")
+        self.assertIn("/etc/hookonce.billing.key", self.host.run(prepare.replace(" setup", " setup" + option), code=3))
+        self.host.run("install -m 640 hookonce.billing.key /etc; chown --reference /etc/hookonce.conf /etc/hookonce.billing.key; hookonce backup verify")
         self.assertIn("has lost 1 of the 1 events", self.host.run("hookonce backup run", code=1))
         self.take_steps(self.host.run("sudo hookonce backup restore --yes"))
         self.host.run(start + guides.blocks("production", "Back up the database")[0])

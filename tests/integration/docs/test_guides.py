@@ -39,8 +39,13 @@ class Readme(unittest.TestCase):
         server, = guides.blocks("README", "Apply each event exactly once")
         self.assertEqual(server.replace("/webhooks/stripe", "/stripe"), guides.blocks("node", "Call once()")[0])
 
+    def test_plain_cgi_is_the_same_setup_with_one_option(self) -> None:
+        with_cgi, = guides.blocks("README", "Or run it as plain CGI")
+        self.assertIn(" --cgi ", with_cgi)
+        self.assertIn(with_cgi.replace(" --cgi", ""), guides.blocks("README", "Install on a server"))
+
     def test_the_next_guides_use_the_path_of_its_endpoint(self):
-        path, = re.findall(r"--path (\S+)", guides.read("README"))
+        path, = set(re.findall(r"--path (\S+)", guides.read("README")))
         self.assertEqual(re.findall(r"--path (\S+)", guides.read("install")), [path])
         self.assertEqual(set(re.findall(r"https://example.org([\w/]+)", guides.read("production"))), {path, "/hookonce/dashboard/"})
 
@@ -127,11 +132,15 @@ class Names(unittest.TestCase):
         for text in "such as `whsec_4f1c9a7b`", "HOOKONCE_SECRET='testing'", "\nforward_secret = abc\n", "--secret abc", "echo abc >secret":
             self.assertRegex(text, PRINTED_SECRET)
 
+    def test_only_the_manual_setup_names_the_services_group(self) -> None:
+        """A site with plain CGI has no such group."""
+        self.assertEqual({file for file, _ in self.found(r"install .*-g hookonce")}, {"servers.md"})
+
     def test_a_first_setup_names_the_endpoint(self):
         """Its default is the provider's name."""
         commands = self.found(r"(?m)^ *sudo hookonce setup(?! --yes (?:--start(?: --cgi| --fastcgi)?|(?:--start )?--user \w+)$).*")  # those only start or move the services
         self.assertIn("README.md", dict(commands))
-        second = {"shops.md": "shop"}  # these guides add an endpoint to an installation
+        second = {"shops.md": "shop", "custom-providers.md": "deploys"}  # these guides add an endpoint to an installation
         self.assertEqual([(file, command) for file, command in commands if "--endpoint " + second.get(file, "billing") not in command], [])
 
     def test_a_shop_s_plugin_keeps_its_url(self):
