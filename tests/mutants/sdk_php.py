@@ -38,6 +38,8 @@ MUTANTS = {
         ("Doctrine confirms entities that were cleared", [(ORM, "$this->pendingLevel > 0", "false")], [DOCTRINE + "test_work_that_fails"]),
         ("Laravel commits after an error status", [(LARAVEL, "return $response->isSuccessful() ? self::commit(", "return true ? self::commit(")],
          [MIDDLEWARES + "LaravelSQLite::test_failures_are_retried"]),
+        ("Laravel keeps the lock of a unique listener", [(LARAVEL, "if (is_object($job)) {", r"if ($job instanceof \Illuminate\Contracts\Queue\ShouldBeUnique) {")],
+         [IN_LARAVEL + "Jobs::test_laravel_decides_which_jobs_have_a_lock"]),
         ("Laravel hides a failed enqueue", [(LARAVEL, "$this->error ??= $error;", "")],
          [IN_LARAVEL + "Jobs::test_a_failed_enqueue_is_reported_as_committed"]),
         ("Laravel queues a job before the commit", [(LARAVEL, "self::setAfterCommit($queue, $isOutside)", "self::setAfterCommit($queue, false)")],

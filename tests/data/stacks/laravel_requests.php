@@ -7,6 +7,8 @@ use App\Http\Middleware\ApplyOnce;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
 use Illuminate\Contracts\Queue\ShouldQueue;
 use Illuminate\Http\Request;
+use Illuminate\Queue\CallQueuedHandler;
+use Illuminate\Support\Facades\Cache;
 use Illuminate\Support\Facades\DB;
 use Illuminate\Support\Facades\Route;
 
@@ -22,6 +24,19 @@ class Job implements ShouldQueue
 
 class UniqueJob extends Job implements ShouldBeUnique
 {
+}
+
+/** Like the job of a unique listener, it has a lock but not the interface. Laravel 8 has no such job of its own. */
+class WrapperJob extends Job
+{
+}
+
+class WrapperHandler extends CallQueuedHandler
+{
+    protected function ensureUniqueJobLockIsReleased($command): void
+    {
+        $command instanceof WrapperJob ? Cache::lock('wrapper')->forceRelease() : parent::ensureUniqueJobLockIsReleased($command);
+    }
 }
 
 class PatientListener
@@ -84,6 +99,12 @@ class Steps
     public static function unique(): void
     {
         dispatch(new UniqueJob())->onConnection('other');
+    }
+
+    public static function uniqueWrapper(): void
+    {
+        app()->bind(CallQueuedHandler::class, WrapperHandler::class);
+        Cache::lock('wrapper')->get() && dispatch(new WrapperJob())->onConnection('same');
     }
 
     public static function look(): void

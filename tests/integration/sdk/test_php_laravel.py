@@ -113,6 +113,10 @@ class Jobs(Case):
         for path in PATHS:
             self.assertEqual(self.handle(request(path, "unique", "abort 500"), request(path, "unique"))[1].jobs, [0, 1], path)
 
+    def test_laravel_decides_which_jobs_have_a_lock(self):
+        for path in PATHS:
+            self.assertEqual(self.handle(request(path, "uniqueWrapper", "abort 500"), request(path, "uniqueWrapper"))[1].jobs, [1, 0], path)
+
     def test_a_failed_enqueue_is_reported_as_committed(self):
         for path in PATHS:
             failed, later = self.handle(request(path, "job down", "job other"), request(path, "job other", key=KEY[::-1]))

@@ -30,7 +30,7 @@ namespace App\Http\Middleware;
 
 use Closure;
 use Dotenv\Dotenv;
-use Illuminate\Contracts\Queue\ShouldBeUnique;
+use Illuminate\Bus\DebounceLock;
 use Illuminate\Contracts\Support\Responsable;
 use Illuminate\Database\Connection;
 use Illuminate\Database\Events\TransactionCommitted;
@@ -414,8 +414,8 @@ final class ApplyOnceJobs
     public ?Throwable $error = null;
     /** @var WeakMap<Queue, array{?bool}> each changed queue's own after_commit */
     private WeakMap $settings;
-    /** @var list<ShouldBeUnique> */
-    private array $uniqueJobs = [];
+    /** @var list<object> the work's jobs, including those that wrap a listener */
+    private array $dispatched = [];
 
     public function __construct(private ApplyOnceForward $forward, private Connection $db)
     {
@@ -460,8 +460,8 @@ final class ApplyOnceJobs
         if ((fn (): bool => (bool) $this->shouldDispatchAfterCommit($job))->call($queue)) {
             $this->forward->flag('deferred-jobs');
         }
-        if ($job instanceof ShouldBeUnique) {
-            $this->uniqueJobs[] = $job;
+        if (is_object($job)) {
+            $this->dispatched[] = $job;
         }
         return [];
     }
@@ -510,11 +510,17 @@ final class ApplyOnceJobs
         return array_filter($records, fn (object $record): bool => $record->connection === $this->db->getName());
     }
 
-    /** After a rollback, the lock of a unique job that was never queued would make the retry skip that job. */
+    /**
+     * After a rollback, the locks of a job that was never queued remain. A unique job's would make the retry skip that
+     * job, and a debounced job's would cancel the one before it. Laravel decides which jobs are unique.
+     */
     public function releaseLocks(): void
     {
-        while ($job = array_pop($this->uniqueJobs)) {
+        while ($job = array_pop($this->dispatched)) {
             rescue(fn () => (fn () => $this->ensureUniqueJobLockIsReleased($job))->call(app(CallQueuedHandler::class)));
+            if (!empty($job->debounceOwner)) {
+                rescue(fn () => app(DebounceLock::class)->release($job, $job->debounceOwner));
+            }
         }
     }
 
