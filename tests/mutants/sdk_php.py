@@ -4,11 +4,14 @@ GUARD = "src/sdk/php/src/Guard.php"
 DBAL = "src/sdk/php/src/DbalAdapter.php"
 ORM = "src/sdk/php/src/OrmAdapter.php"
 PDO = "src/sdk/php/src/OncePDO.php"
+MYSQLI = "src/sdk/php/src/MysqliAdapter.php"
+MYSQLI_GUARD = "src/sdk/php/src/MysqliGuard.php"
 LARAVEL = "src/sdk/php/src/Laravel/ApplyOnce.in.php"
 CONFORMANCE = "sdk/test_conformance.py::php_"
 MIDDLEWARES = "sdk/test_php_middlewares.py::"
 FUNCTION = "sdk/test_php.py::Function::"
 DOCTRINE = "sdk/test_php_doctrine.py::Doctrine::"
+IN_MYSQLI = "sdk/test_php_mysqli.py::OnMariaDB::"
 IN_LARAVEL = "sdk/test_php_laravel.py::"
 
 MUTANTS = {
@@ -33,6 +36,11 @@ MUTANTS = {
          [IN_LARAVEL + "Jobs::test_a_rollback_keeps_the_callbacks_of_an_earlier_block"]),
         ("PDO ignores the error of a statement that earlier work has prepared", [(GUARD, "$guard === null || $guard->isActive", "true")],
          [FUNCTION + "test_a_kept_statement_belongs_to_the_next_work"]),
+        ("mysqli ignores a swallowed error", [(MYSQLI_GUARD, " || $this->fail($error);", ";")], [IN_MYSQLI + "test_an_ignored_error_fails_the_attempt"]),
+        ("mysqli confirms work that has hidden its errors", [(MYSQLI_GUARD, "!$hasMode || !$hasHandler", "false")],
+         [IN_MYSQLI + "test_work_that_hides_errors_is_not_confirmed"]),
+        ("mysqli ignores a refused begin_transaction()", [(MYSQLI, "$this->query(self::COUNT_BEGINS) !== $begins", "false")],
+         [IN_MYSQLI + "test_the_work_cannot_end_the_transaction"]),
         ("Doctrine commits without a flush", [(ORM, "$this->manager->flush();", "true;")], [DOCTRINE + "test_work_that_commits"]),
         ("Doctrine writes a change that the work has dropped", [(ORM, "$this->isLastFlush = true;", "")], [DOCTRINE + "test_work_that_fails"]),
         ("Doctrine confirms entities that were cleared", [(ORM, "$this->pendingLevel > 0", "false")], [DOCTRINE + "test_work_that_fails"]),
@@ -54,6 +62,7 @@ MUTANTS = {
          [FUNCTION + "test_the_transaction_ends_with_the_work"]),
         ("PHP reads an old snapshot", [(FORWARD, "($this->query)('SET TRANSACTION ISOLATION LEVEL READ COMMITTED');", "")],
          [CONFORMANCE + "PdoFunction_MariaDB::test_lock_and_sum"]),
+        ("mysqli lets the work commit", [(MYSQLI, '"XA START $this->xid"', "'BEGIN'")], [IN_MYSQLI + "test_the_work_cannot_end_the_transaction"]),
         ("Doctrine continues on a new connection", [(DBAL, "$this->guard->isActive && $this->guard->refuse(", "false && $this->guard->refuse(")],
          [DOCTRINE + "test_work_that_fails"]),
         ("Doctrine keeps the entities of failed work", [(ORM, "$this->hasWorked && $this->manager->clear();", "")],

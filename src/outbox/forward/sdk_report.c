@@ -25,9 +25,9 @@ static const struct {
 };
 
 /* The names under which the libraries of src/sdk report. */
-static const char *const shipped[] = {"active-record", "django",     "doctrine", "laravel",
-                                      "node",          "pdo",        "psycopg",  "psycopg2",
-                                      "rails",         "sqlalchemy", "supabase", "wordpress"};
+static const char *const shipped[] = {"active-record", "django",   "doctrine", "laravel",  "mysqli",
+                                      "node",          "pdo",      "psycopg",  "psycopg2", "rails",
+                                      "sqlalchemy",    "supabase", "wordpress"};
 
 static bool is_library(const char *word, size_t len)
 {

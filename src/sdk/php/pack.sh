@@ -3,13 +3,17 @@
 
 # bundle PREFIX FILE CLASS...: writes src/FILE.php, followed by the classes that it needs. The shared
 # classes get the prefix, so that an application can load both bundles and the Composer package.
+# The classes after "--" extend those of PDO, so a PHP without that extension stops reading there.
 bundle() {
     prefix=$1 main=$2
     shift 2
     {
         cat "src/$main.php"
         for class in "$@"; do
-            sed '1,/^namespace Hookonce;$/d' "src/$class.php"
+            case $class in
+            --) printf '\n%s\n' "if (!extension_loaded('pdo')) {" && printf '    return;\n}\n' ;;
+            *) sed '1,/^namespace Hookonce;$/d' "src/$class.php" ;;
+            esac
         done
     } | sed -E "s/(^|[^[:alnum:]_\\\\])(Forward|Guard|Statement)\\b/\\1$prefix\\2/g"
 }
@@ -18,8 +22,8 @@ laravel() {
     bundle ApplyOnce Laravel/ApplyOnce.in Forward Guard Statement Transaction | sed 's/^final class Transaction /final class ApplyOncePdo /'
 }
 
-build examples/php/once.php bundle Copied once Call Adapter PdoAdapter DbalAdapter OrmAdapter Transaction RejectedKey \
-    Forward Guard Statement
+build examples/php/once.php bundle Copied once Call Adapter PdoAdapter MysqliAdapter MysqliGuard DbalAdapter OrmAdapter \
+    RejectedKey Forward Guard -- Transaction Statement
 build examples/php/OncePDO.php bundle Once OncePDO Forward Guard Statement
 build examples/php/webhook_marks.sql cat webhook_marks.sql
 build examples/laravel/ApplyOnce.php laravel

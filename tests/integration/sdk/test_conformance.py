@@ -17,6 +17,7 @@ An adapter is a subclass of stack_apps.Application. Its install() creates webhoo
     databases       classes of app_databases, with the one of the default run first
     errors_unseen   the database.driver names for which the library reports that flag
     configures_level  True if the application puts APP_ISOLATION, when that is set, into its library's options for MySQL
+    forbids_commits   True if MySQL refuses every statement of the work that would begin or end a transaction
     marks           the table of marks, if webhook_marks is only a view of it
     exempt          {name of a test: the reason why it cannot apply}
     lacks, refuses  see tests/lib/apps/stack_behaviours.py, which also describes the events that bring their own work
@@ -437,6 +438,13 @@ class OnMariaDB(WithInnoDB):
         self.assertGreaterEqual(response.result().status, 500)
         self.assertStored(0, 1)
 
+    @only_if(lambda stack, kind: stack.forbids_commits)
+    def test_an_implicit_commit_is_refused(self):
+        for mode in "truncate", "truncate quietly":
+            self.assertRolledBack(self.post(mode))
+        self.assertConfirmed(self.post(""))
+
+    @only_if(lambda stack, kind: not stack.forbids_commits)
     def test_failed_work_that_has_committed_waits_for_the_operator(self):
         """A retry would repeat the committed part, and a confirmation would lose the rest."""
         self.assertOutcome(self.post("truncate"), 5)
@@ -445,6 +453,7 @@ class OnMariaDB(WithInnoDB):
         self.store.sql("DELETE FROM webhook_marks WHERE id = '%s-unfinished'" % KEY[:53])
         self.assertDuplicate(self.post())
 
+    @only_if(lambda stack, kind: not stack.forbids_commits)
     def test_an_implicit_commit_fails_the_request(self):
         """The work has succeeded, so the retry must not repeat it."""
         response = self.post("truncate quietly")
@@ -531,7 +540,7 @@ class WithFewPrivileges(Adapter):
         for _ in range(2):
             self.assertOutcome(self.post(), 2, KEY)
             self.assertEqual(orders(self.store), ["cs"])
-        if self.store.driver == "mysql":
+        if self.store.driver == "mysql" and not self.stack.forbids_commits:
             self.assertOutcome(self.post("truncate", OTHER_KEY), 5)
             self.assertOutcome(self.post("", OTHER_KEY), 5)
 

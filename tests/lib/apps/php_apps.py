@@ -1,4 +1,4 @@
-"""Runs the files that make sdk builds for PDO, Doctrine and Laravel under PHP's built-in server.
+"""Runs the files that make sdk builds for PDO, mysqli, Doctrine and Laravel under PHP's built-in server.
 
 The applications behave as stack_apps.py describes. Their route, tests/data/stacks/php_route.php, has these further modes:
 
@@ -27,6 +27,7 @@ from stack_signer import KEY
 SHARE = os.environ.get("PHP_SHARE", "/usr/share")  # another directory may hold the packages of another Debian release
 PHP = ["php", "-d", "memory_limit=128M", "-d", "display_errors=1", "-d", "log_errors=1", "-d", "error_log=errors",
        "-d", "error_reporting=E_ALL&~E_DEPRECATED", "-d", "include_path=.:%s/php" % SHARE]
+PHP_WITHOUT_PDO = [*PHP, "-n", "-d", "extension=mysqlnd", "-d", "extension=mysqli"]
 
 
 def guide(page, heading):
@@ -73,6 +74,21 @@ class Pdo(Php):
 class SilentPdo(Pdo):
     """Errors are return values, as they were by default before PHP 8."""
     variables = {"SILENT": "1"}
+
+
+class Mysqli(Php):
+    """Its PHP has no PDO."""
+    source, forbids_commits = "mysqli_app.php", True
+    lacks = {**Php.lacks, "invalid": "mysqli has no models", "after commit": "mysqli has no callbacks"}
+    refuses = dict.fromkeys(("helper commits", "helper rolls back"), "the library cannot intercept the statements of a mysqli connection")
+
+    def install(self):
+        return [*PHP_WITHOUT_PDO, *super().install()[len(PHP):]]
+
+    def set_up(self):
+        self.copy("php/once.php", ".")
+        self.database.sql((EXAMPLES / "php/webhook_marks.sql").read_text())
+        self.env.update(APP_DATABASE_PORT=str(self.database.port), APP_USER=self.database.user)
 
 
 class Doctrine(Pdo):

@@ -19,6 +19,15 @@ class PdoMiddleware(php_apps.Pdo):
     exempt = {"test_stray_rollback": "it does nothing, as in autocommit; test_php_middlewares.py compares the rows"}
 
 
+class MysqliFunction(php_apps.Mysqli):
+    method, library, databases = "function", "mysqli", (MariaDB,)
+
+
+class ProceduralMysqliFunction(MysqliFunction):
+    """It calls mysqli's functions, whose errors are return values, and has turned autocommit off."""
+    variables = {"PROCEDURAL": "1"}
+
+
 class DoctrineDbal(php_apps.Doctrine):
     method, library, databases = "function", "pdo", (MariaDB, PostgreSQL, SQLite)
     lacks = {**php_apps.Doctrine.lacks, "invalid": "DBAL has no models"}
@@ -38,4 +47,5 @@ class LaravelMiddleware(php_apps.Laravel):
     method, library, databases = "middleware", "laravel", (MariaDB, SQLite, PostgreSQL)
 
 
-ADAPTERS = [PdoFunction, SilentPdoFunction, PdoMiddleware, DoctrineDbal, DoctrineOrm, LaravelFunction, LaravelMiddleware]
+ADAPTERS = [PdoFunction, SilentPdoFunction, PdoMiddleware, MysqliFunction, ProceduralMysqliFunction, DoctrineDbal, DoctrineOrm,
+            LaravelFunction, LaravelMiddleware]

@@ -157,6 +157,8 @@ class Behaviours(Steps):
             if letter in databases:
                 self.clear()
                 before, after, rows = AROUND[meaning]
+                if self.stack.forbids_commits and meaning != "other":
+                    rows = ""
                 response = self.play([*before, sql(text.replace("\\n", "\n")), *after])
                 if (response.status // 100, self.rows()) != (2 if rows else 5, rows):
                     wrong.append((meaning, text, response.status, self.rows()))

@@ -41,7 +41,11 @@ class Together(Steps):
 
         def send(steps, key):
             """After a BEGIN among its steps, every test application uses autocommit."""
-            return self.play([sql("BEGIN"), sql("COMMIT"), *steps], None, plain=True) if plain else self.play(steps, key)
+            if plain:
+                return self.play([sql("BEGIN"), sql("COMMIT"), *steps], None, plain=True)
+            if self.stack.forbids_commits:
+                steps = [step for step in steps if step not in (sql("BEGIN"), sql("COMMIT"))]
+            return self.play(steps, key)
         with ThreadPoolExecutor() as threads:
             responses = [threads.submit(send, *events[0])]
             try:

@@ -10,7 +10,7 @@ interface Adapter
     public const ALREADY_OPEN = 'hookonce: once() needs its own transaction, but one is already open';
 
     /** Connects the forward, and then begins. Returns the guard of the transaction's connection. */
-    public function begin(Forward $forward): Guard;
+    public function begin(Forward $forward): Guard|MysqliGuard;
 
     /** Starts the guard, calls the work with its handle, and returns its result. */
     public function perform(Forward $forward, callable $work): mixed;

@@ -9,18 +9,21 @@ final class Call
 {
     /** @var ?array<int, self> the calls whose work is running */
     private static ?array $running = null;
-    private Guard $guard;
+    private Guard|MysqliGuard $guard;
 
     public function __construct(private Forward $forward, private Adapter $db)
     {
     }
 
     /** @param array<string, mixed>|object $request */
-    public static function accept(array|object $request, #[\SensitiveParameter] ?string $secret): Forward
-    {
+    public static function accept(
+        string $library,
+        array|object $request,
+        #[\SensitiveParameter] ?string $secret,
+    ): Forward {
         [$header, $body] = self::readers($request);
         try {
-            $forward = Forward::accept('pdo', 'function', $header, $body, $secret) ?? Forward::withoutKey();
+            $forward = Forward::accept($library, 'function', $header, $body, $secret) ?? Forward::withoutKey();
         } catch (\UnexpectedValueException $error) {
             throw new RejectedKey($error->getMessage(), $error->getCode());
         }

@@ -1,7 +1,7 @@
 <?php
 
 /**
- * Applies each webhook that hookonce forwards exactly once. For PHP 8 with PDO or Doctrine,
+ * Applies each webhook that hookonce forwards exactly once. For PHP 8 with PDO, mysqli or Doctrine,
  * on MySQL, MariaDB, SQLite or PostgreSQL.
  *
  * Run webhook_marks.sql, and call once() after the route has checked the provider's signature:
@@ -26,7 +26,7 @@ namespace Hookonce;
  * With $_SERVER as the request, it sets an error status before it throws.
  *
  * @param array<string, mixed>|object $request $_SERVER, a PSR-7 request or a Symfony request
- * @param callable $work gets a PDO in place of $db, or Doctrine's object itself. New and removed entities are flushed.
+ * @param callable $work gets $db, or for a PDO a substitute. Doctrine's new and removed entities are flushed.
  * @param ?string $secret overrides the constant and the variable HOOKONCE_SECRET
  * @return array<string, string> the headers for a 2xx response; none if the request is not a forward
  * @throws RejectedKey
@@ -34,17 +34,19 @@ namespace Hookonce;
  */
 function once(
     array|object $request,
-    \PDO|\Doctrine\DBAL\Connection|\Doctrine\ORM\EntityManagerInterface $db,
+    \PDO|\mysqli|\Doctrine\DBAL\Connection|\Doctrine\ORM\EntityManagerInterface $db,
     callable $work,
     #[\SensitiveParameter] ?string $secret = null,
 ): array {
     try {
         $adapter = match (true) {
             $db instanceof \PDO => new PdoAdapter($db),
+            $db instanceof \mysqli => new MysqliAdapter($db),
             $db instanceof \Doctrine\DBAL\Connection => new DbalAdapter($db),
             default => new OrmAdapter($db),
         };
-        return (new Call(Call::accept($request, $secret), $adapter))->run($work);
+        $library = $db instanceof \mysqli ? 'mysqli' : 'pdo';
+        return (new Call(Call::accept($library, $request, $secret), $adapter))->run($work);
     } catch (\Throwable $error) {
         // With display_errors, PHP would respond to an uncaught exception with 200.
         if (is_array($request) && !headers_sent() && http_response_code() < 300) {
