@@ -47,7 +47,7 @@ from stack_signer import KEY
 
 BACKLOG = 16  # as many forwards as the dispatcher sends to one route at once
 MARK_WAIT = 5  # seconds
-NO_SECRET = "HOOKONCE_SECRET is not set in the application: set it to the endpoint's forward_secret, or else to its secret"
+NO_SECRET = "HOOKONCE_SECRET is not set in the application: set it to the application secret, or to the forward's forward_secret"
 A, B, C, D = (["insert", name] for name in "abcd")
 RAISE, STALL, ROLLBACK = ["raise"], ["stall"], ["rollback"]
 

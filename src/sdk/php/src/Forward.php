@@ -26,7 +26,7 @@ final class Forward
     public const VERSION = '2.0.0';
     private const TOLERANCE_SECONDS = 300;
     private const NO_SECRET = 'HOOKONCE_SECRET is not set in the application: '
-        . "set it to the endpoint's forward_secret, or else to its secret";
+        . "set it to the application secret, or to the forward's forward_secret";
     /** MySQL's warning that a rollback has left some changes in place. */
     private const INCOMPLETE_ROLLBACK = 1196;
     /** MariaDB's error for a savepoint in a transaction that has used an Aria table. */

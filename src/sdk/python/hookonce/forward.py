@@ -12,7 +12,7 @@ from typing import Any, Protocol
 
 VERSION = "2.0.0"
 TOLERANCE = 300  # seconds
-NO_SECRET = "HOOKONCE_SECRET is not set in the application: set it to the endpoint's forward_secret, or else to its secret"
+NO_SECRET = "HOOKONCE_SECRET is not set in the application: set it to the application secret, or to the forward's forward_secret"
 
 
 class Request(Protocol):

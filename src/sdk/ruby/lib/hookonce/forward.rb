@@ -7,7 +7,7 @@ module Hookonce
   class Forward
     TOLERANCE_SECONDS = 300
     NO_SECRET = 'HOOKONCE_SECRET is not set in the application: ' \
-                "set it to the endpoint's forward_secret, or else to its secret"
+                "set it to the application secret, or to the forward's forward_secret"
 
     attr_reader :key
 
