@@ -76,7 +76,7 @@ final class MysqliAdapter implements Adapter
         self::inMode(MYSQLI_REPORT_OFF, fn () => $this->skipResults());
         try {
             $this->query("XA END $this->xid");
-        } catch (\mysqli_sql_exception $error) { // It also fails after a deadlock, but XA ROLLBACK is still needed then.
+        } catch (\mysqli_sql_exception $error) { // It fails after a deadlock, but XA ROLLBACK is still needed.
             if ($error->getCode() === self::OUT_OF_SYNC) {
                 mysqli_close($this->db); // The application's later writes would join a transaction that never commits.
                 throw $error;
