@@ -33,6 +33,10 @@ MUTANTS = {
         ("a receiver's 410 stops one message alone", [("src/outbox/sink/http.c", "result->gone = code == 410;", "")], ["outbox/test_dispatch.py::Failures::test_receiver_wants_no_more"]),
     ),
     2: (
+        ("a delivery is claimed again while its result waits",
+         [("src/outbox/queue/claim.sql", "? lease_token::text) IS NOT TRUE",
+           "? 'none') IS NOT TRUE")],
+         ["outbox/test_unrecordable.py::Unrecordable::test_lease_that_ends_while_its_result_waits_for_a_lock"]),
         ("a first sink gets old messages", [("src/outbox/dispatch.c", "if (d->routes && !d->excluded)", "if (false)")],
          ["outbox/test_new_sinks.py::NewSinks::test_the_first_sink_of_a_site"]),
         ("a new sink adopts old messages", [("src/outbox/queue/routing.sql", "AND NOT\n", "AND 2 > 1 OR false AND\n")],

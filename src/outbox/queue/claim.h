@@ -37,9 +37,11 @@ void sink_claim_rewind(struct sink_claim *claim);
 
 /* Claims what claims[i] asks for, for each sink of conf that is not held. A sink that takes
  * turns gets what turns.h allows, and has its decision set. forwards: JSON,
- * with a member for each sink that names the endpoint which forwards to it, or is "". */
+ * with a member for each sink that names the endpoint which forwards to it, or is "". held: the
+ * dispatcher's attempts. A delivery whose result is among them is not claimed again. */
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const char *forwards,
-                             struct sink_claim *claims, struct db_rows **rows) MUST_CHECK;
+                             const struct attempt *held, struct sink_claim *claims,
+                             struct db_rows **rows) MUST_CHECK;
 
 #endif

@@ -3,7 +3,7 @@ import subprocess
 
 import hook
 import postgres
-from forward_case import Forward, event
+from forward_case import STRIPE, Forward, event
 
 
 class Unrecordable(Forward):
@@ -99,6 +99,28 @@ class Unrecordable(Forward):
         session.run("ROLLBACK")
         hook.wait_for(lambda: self.db.count("hookonce_queue") == 0, hook.PATIENCE)
         self.assertEqual(len(self.app.requests), 5)
+
+    def test_lease_that_ends_while_its_result_waits_for_a_lock(self):
+        """CREATE INDEX takes this lock. The forward to the other sink shows that a claim has followed the end of the lease."""
+        self.write_conf(STRIPE, "forward = app", "forward = other", self.sink("app"), self.sink("other", "delay = 1h"))
+        self.deliver(event("evt_1"))
+        session = postgres.Connection(self.db.url)
+
+        def lock_and_succeed(request):
+            if len(self.app.requests) == 1:
+                session.run("BEGIN; LOCK outbox IN SHARE MODE")
+            return 200
+        self.app.answer = lock_and_succeed
+        dispatcher = subprocess.Popen([hook.OPERATOR, "dispatch", "--config", self.conf], env=hook.environment(),
+                                      stderr=subprocess.PIPE, text=True)
+        self.addCleanup(dispatcher.communicate)
+        self.addCleanup(dispatcher.terminate)
+        self.assertTrue(any("cannot be recorded yet" in line for line in dispatcher.stderr))
+        self.db.sql("UPDATE hookonce_queue SET available_at = now()")
+        hook.wait_for(lambda: any(request.path == "/other" for request in self.app.requests), hook.PATIENCE)
+        session.run("ROLLBACK")
+        hook.wait_for(lambda: self.db.count("hookonce_queue") == 0, hook.PATIENCE)
+        self.assertEqual([request.path for request in self.app.requests], ["/app", "/other"])
 
     @hook.slow
     def test_late_marks_beside_failures(self):
