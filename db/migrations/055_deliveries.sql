@@ -6,4 +6,32 @@ DROP TABLE IF EXISTS hookonce_rotations;
 
 DROP TABLE IF EXISTS hookonce_secret_tests;
 
+ALTER TABLE hookonce_sinks ADD COLUMN IF NOT EXISTS route_since timestamptz;
+ALTER TABLE hookonce_attempts ADD COLUMN IF NOT EXISTS replay text;
+
+DROP TRIGGER IF EXISTS hookonce_forward_reverted ON outbox;
+DROP FUNCTION IF EXISTS hookonce_forward_reverted();
+CREATE FUNCTION hookonce_forward_reverted() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN coalesce(NEW, OLD); END $$;
+CREATE TRIGGER hookonce_forward_reverted BEFORE UPDATE OF published_at, redacted ON outbox FOR EACH ROW
+    WHEN (OLD.replayed_at IS NOT NULL AND OLD.published_at IS NULL AND NEW.sink IS NOT NULL AND NEW.delivered_to IS NULL
+          AND (NEW.published_at IS NOT NULL OR NEW.redacted))
+    EXECUTE FUNCTION hookonce_forward_reverted();
+
+-- Forwards whose resend has already been skipped get their last delivery back. A mark that a replay has deleted stays lost.
+WITH latest AS (
+    SELECT DISTINCT ON (message_id) message_id, lease_token FROM hookonce_attempts AS a
+     WHERE delivered_at IS NOT NULL
+       AND (SELECT o.sink IS NOT NULL AND o.skipped_at IS NOT NULL FROM outbox AS o WHERE o.id = a.message_id)
+     ORDER BY message_id, lease_token DESC
+), delivery AS (
+    DELETE FROM hookonce_attempts WHERE (message_id, lease_token) IN (TABLE latest) RETURNING *
+)
+UPDATE outbox AS o
+   SET earlier_attempts = greatest(o.earlier_attempts + o.attempts - d.attempt, 0), attempts = d.attempt, first_sent_at = d.at,
+       published_at = d.delivered_at, delivered_to = ARRAY[o.sink], replay = d.replay, response_status = d.status,
+       response_ms = CASE WHEN d.status IS NOT NULL OR d.duration_ms > 0 THEN d.duration_ms END, response = nullif(d.error, ''),
+       skipped_at = NULL, skipped_sinks = NULL, superseded = false, last_error = NULL,
+       confirmed_at = CASE WHEN d.marked IS NOT TRUE THEN d.confirmed_at END
+  FROM delivery AS d WHERE o.id = d.message_id;
+
 INSERT INTO hookonce_versions (version, name) VALUES (55, 'deliveries');

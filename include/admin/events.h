@@ -66,6 +66,7 @@ struct events_change {
         int64_t replays; /* delivered forwards; a replay removes their mark and changes their key */
         int64_t superseded; /* finished ones that are left out, because of latest = on */
         int64_t skipped;    /* left out by a replay, because nobody has typed their events' ids */
+        const char *probably_applied; /* an array of those left out for that reason; NULL: none */
         /* Private. */
         const struct conf *conf;
         struct db_rows *rows, *filtered;

@@ -94,6 +94,11 @@ struct messages_excluded {
 };
 enum status messages_count_excluded(struct db *db, const struct message_filter *filter,
                                     struct messages_excluded *excluded) MUST_CHECK;
+/* A retry also leaves out the unconfirmed forwards that their route has probably applied, unless an
+ * operator has typed or chosen their ids. Returns one value: an array of their ids, or NULL. The
+ * caller frees the rows. */
+enum status messages_find_probably_applied(struct db *db, const struct message_filter *filter,
+                                           struct db_rows **rows) MUST_CHECK;
 
 /* Changes the selected messages that still match the filter, resolves their reviews, and unblocks
  * their aggregates. A filter for unsent states or for a cause takes a message only for the sinks

@@ -55,7 +55,7 @@ SELECT count(mark), count(applied_at) - count(mark), count(*) FILTER (WHERE appl
 
 -- name: description_risky
 -- Counts the unmarked forwards that were first sent longer ago than their sink's window, or were dead-lettered as
--- unconfirmed, except the replays.
+-- unconfirmed, except the replays. A skip resolves such a review, usually because the effect was there, so it still counts.
 --   $windows lines "SINK SECONDS"
 SELECT count(*)
   FROM :messages_with_state AS m
@@ -65,8 +65,18 @@ SELECT count(*)
    AND (first_sent_at <= now() - make_interval(secs => seconds)
         OR (SELECT true FROM webhook_reviews
              WHERE (provider, endpoint, event_id, reason) = ('outbox', m.sink, m.idempotency_key, 'message_may_be_there')
-               AND resolved_at IS NULL))
+               AND (resolved_at IS NULL OR m.state = 'skipped')))
    AND (SELECT true FROM hookonce_applied WHERE message = id) IS NULL
+
+-- name: description_events_of
+-- Counts the forwards $ids, and names the events of the first $most, each with its type.
+SELECT cardinality($ids::bigint[]), string_agg(format('%s (%s)', left(o.source_event_id, 100), left(o.event_type, 60)), ', ' ORDER BY o.id)
+  FROM outbox AS o WHERE o.id = ANY (ARRAY(SELECT unnest($ids::bigint[]) ORDER BY 1 LIMIT $most))
+
+-- name: description_replayed
+-- Counts the forwards among $ids whose last delivery was a replay already, and tells when the latest of those was requested.
+SELECT count(*), to_char(to_timestamp(max(o.replay::numeric)) AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"')
+  FROM outbox AS o WHERE o.id = ANY ((SELECT $ids::bigint[])::bigint[]) AND o.replay IS NOT NULL
 
 -- name: description_overruled
 -- with: filters $rules $overrules

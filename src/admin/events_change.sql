@@ -96,6 +96,7 @@ SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_f
 -- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number),
 -- the delivered ones among them (ids, number), and the numbers of superseded and of skipped forwards that were left out.
 -- With $takes_pending, also returns the untried forwards of the events of which nothing has failed; null if there are none.
+-- The last column has the forwards that were left out because they are probably applied, or null.
 WITH matching AS NOT MATERIALIZED (
   -- With $forward, an event consists of that forward alone, so its receipt counts as finished.
   SELECT provider, endpoint, event_id, processed_at IS NULL AND $forward IS NULL AS unprocessed,
@@ -128,7 +129,9 @@ WITH matching AS NOT MATERIALIZED (
    WHERE $takes_failed AND NOT $takes_delivered AND ($ids IS NULL OR $states IS NOT NULL)
      AND event_state <> ALL (coalesce(string_to_array($states, ' '), ARRAY[STATE_RETRYING, STATE_DEAD]))
 ), wanted AS (
-  SELECT id, key, state = 'processed' AS replayed, :message_superseded AS superseded FROM with_event_state
+  SELECT id, key, state = 'processed' AS replayed, :message_superseded AS superseded,
+         NOT $is_skip AND :message_probably_applied AS probably_applied
+    FROM with_event_state
    WHERE (key IN (TABLE unlisted)) IS NOT TRUE AND redacted IS NOT TRUE AND ($is_skip OR NOT sending)
      AND CASE WHEN state = 'processed' THEN $takes_delivered AND NOT unfinished AND $cause IS NULL
               WHEN state = 'ignored' THEN $takes_skipped
@@ -140,7 +143,7 @@ WITH matching AS NOT MATERIALIZED (
               ELSE $is_skip AND (failed OR qualifies OR $ids IS NOT NULL AND :forward_delayed)
                    AND $states IS NULL AND $cause IS NULL END
 ), chosen AS (
-  SELECT * FROM wanted WHERE NOT superseded
+  SELECT * FROM wanted WHERE NOT superseded AND NOT probably_applied
 ), receipts (key) AS ( -- an event with an unsent forward is not processed, so its handler is not replayed
   SELECT unnest($keys::text[]) EXCEPT SELECT key FROM with_event_state WHERE $takes_delivered AND unfinished AND NOT unprocessed
   EXCEPT TABLE unlisted
@@ -152,7 +155,8 @@ SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE recei
          WHERE $takes_delivered AND NOT $takes_skipped AND state = 'ignored' AND redacted IS NOT TRUE AND NOT unfinished),
        (SELECT array_agg(id) FROM with_event_state
          WHERE $takes_pending AND state = STATE_PENDING AND NOT failed AND receipt_state NOT IN (STATE_RETRYING, STATE_DEAD, 'paused')
-           AND $cause IS NULL AND ($states IS NULL OR STATE_PENDING = ANY (string_to_array($states, ' '))))
+           AND $cause IS NULL AND ($states IS NULL OR STATE_PENDING = ANY (string_to_array($states, ' ')))),
+       (SELECT array_agg(id) FROM wanted WHERE probably_applied)
   FROM chosen
 
 -- name: receipt_confirmed
@@ -190,9 +194,15 @@ SELECT count(*), array_agg(:event_key) FROM chosen
 -- name: events_skip
 -- with: change_confirmed
 -- The same for a skip. 'given up' is CODE_SKIPPED of inbox/receipt_codes.h.
+-- Skipping a replay does not undo what the handler has applied before, so such a receipt gets that outcome back.
 WITH chosen AS (
   UPDATE webhook_inbox
-     SET processed_at = now(), outcome = 'ignored', last_error = concat('given up: ', $note)
+     SET (processed_at, outcome, last_error) = (
+         SELECT coalesce(earlier.at, now()), CASE WHEN earlier.at IS NULL THEN 'ignored' ELSE 'processed' END,
+                CASE WHEN earlier.at IS NULL THEN concat('given up: ', $note) END
+           FROM (SELECT max(h.at) FROM hookonce_history AS h
+                  WHERE (h.provider, h.endpoint, h.event_id) = (webhook_inbox.provider, webhook_inbox.endpoint, webhook_inbox.event_id)
+                    AND h.attempt IS NULL AND h.what = 'processed' AND webhook_inbox.processed_at IS NULL) AS earlier (at))
    WHERE :receipt_confirmed
   RETURNING provider, endpoint, event_id
 ), resolved AS (
@@ -215,13 +225,15 @@ SELECT count(*) + $changed FROM resolved
 -- Checks the locked forwards $ids again before they are changed, and writes their events' history.
 -- $replays: the forwards that were confirmed as replays; only they have the reviews of their contradictions resolved.
 -- $receipts: the keys of the changed receipts, which have their history entry already.
+-- $overrules: an operator has typed or chosen the events' ids.
 -- Returns the forwards that still qualify, and the number of events that are not in $receipts.
 WITH chosen AS (
   SELECT id, provider, endpoint, event_id, state FROM hookonce_forwards
    WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) AND redacted IS NOT TRUE
      AND CASE state WHEN 'processed' THEN id IN (SELECT unnest((SELECT $replays::bigint[])))
                     WHEN 'ignored' THEN $takes_skipped
-                    ELSE $is_skip OR state IN (STATE_RETRYING, STATE_DEAD) AND NOT sending END
+                    ELSE $is_skip OR state IN (STATE_RETRYING, STATE_DEAD) AND NOT sending
+                         AND ($overrules OR id NOT IN (SELECT applied.id FROM :forwards_probably_applied AS applied)) END
 ), resolved AS (
   UPDATE webhook_reviews SET resolved_at = now(), note = coalesce(nullif(current_setting('hookonce.note', true), ''), 'replayed')
    WHERE provider = 'outbox' AND reason = 'applied_with_error' AND resolved_at IS NULL

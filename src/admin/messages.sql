@@ -63,6 +63,36 @@ CASE WHEN sink IS NOT NULL AND aggregate_id = concat(nullif(split_part(source_en
   WHERE o.id = message.wanted AND o.published_at IS NOT NULL AND under.place IS NOT NULL
     AND NOT ($overrules AND o.skipped_at IS NOT NULL)) IS TRUE
 
+-- name: forward_destination
+-- A part: the name in hookonce_sinks under which the route of the forward o confirms. A tenant has one if it has its own URL.
+coalesce((SELECT s.name FROM hookonce_sinks AS s WHERE s.name = o.sink || '/' || split_part(o.source_endpoint, '/', 2) AND s.confirmed),
+         o.sink)
+
+-- name: forwards_probably_applied
+-- A part: a relation of the dead letters that got an unconfirmed success from a route which had never confirmed their type.
+-- Such a route probably handles that type without the library. A confirmation that came later shows only that the route has
+-- been changed since. No index finds the confirmations, so they are read in one pass, and only if there are such dead letters.
+(WITH unconfirmed AS MATERIALIZED (
+   SELECT o.id, o.sink, o.source_event_id, o.event_type, :forward_destination AS destination, q.unconfirmed_at[1] AS at
+     FROM hookonce_queue AS q, LATERAL (SELECT id, sink, source_endpoint, source_event_id, event_type FROM outbox
+                                         WHERE id = q.message_id AND sink IS NOT NULL OFFSET 0) AS o
+    WHERE q.state = 'dead' AND q.attempts > 0 AND q.unconfirmed_at <> '{}'
+ ), confirmed AS MATERIALIZED (
+   SELECT :forward_destination AS destination, o.event_type, o.since
+     FROM (SELECT m.sink, m.source_endpoint, m.event_type, min(coalesce(mark.at, m.confirmed_at)) AS since
+             FROM outbox AS m JOIN hookonce_sinks AS s ON s.name = m.sink LEFT JOIN hookonce_applied AS mark ON mark.message = m.id
+            WHERE EXISTS (TABLE unconfirmed) AND ((m.sink, m.event_type) IN (SELECT sink, event_type FROM unconfirmed)) IS TRUE
+              AND coalesce(mark.at, m.confirmed_at) >= coalesce(s.route_since, '-infinity')
+            GROUP BY 1, 2, 3) AS o
+ )
+ SELECT u.id, u.source_event_id, u.event_type FROM unconfirmed AS u
+  WHERE NOT EXISTS (SELECT FROM confirmed AS c WHERE (c.destination, c.event_type) = (u.destination, u.event_type) AND c.since <= u.at))
+
+-- name: message_probably_applied
+-- with: message_list
+-- A part: the message "id" is such a forward. A retry would probably repeat its effect, so an operator must type or choose its id.
+(NOT $overrules AND (id IN (SELECT applied.id FROM :forwards_probably_applied AS applied)) IS TRUE)
+
 -- name: message_queued
 -- with: message_list
 -- A part: this row of "messages" is untried, and waits only for its turn or for the end of a hold, not for a time.
@@ -77,6 +107,11 @@ SELECT count(*) FILTER (WHERE superseded), count(*) FILTER (WHERE redacted AND N
        count(*) FILTER (WHERE queued), count(*) FILTER (WHERE state = 'sending')
   FROM (SELECT state, redacted, :message_superseded AS superseded, :message_queued AS queued
           FROM messages WHERE :messages_filter OFFSET 0) AS matching
+
+-- name: messages_probably_applied
+-- with: message_list
+-- The ids of the matching forwards that a retry leaves out for that reason, or null. Follows the definition of "messages".
+SELECT array_agg(id) FROM messages WHERE :messages_filter AND :message_probably_applied
 
 -- name: messages_attempts
 -- A column: the failed attempts of the row m of "deliveries", as JSON. A sink has no row once it is removed or its

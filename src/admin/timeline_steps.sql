@@ -107,9 +107,9 @@
     UNION ALL
     SELECT at, 'handled', NULL, 'handler_' || type, facts FROM failures_and_series WHERE message_id IS NULL
     UNION ALL
-    -- A replay moves the event's outcome into the history.
-    SELECT at, 'noted', NULL, CASE what WHEN 'processed' THEN 'outcome' ELSE 'note' END, jsonb_build_object('note', what)
-      FROM history WHERE attempt IS NULL
+    -- A replay copies the event's outcome into the history. After a skipped replay, the receipt has that outcome again.
+    SELECT DISTINCT at, 'noted', NULL::bigint, CASE what WHEN 'processed' THEN 'outcome' ELSE 'note' END, jsonb_build_object('note', what)
+      FROM history WHERE attempt IS NULL AND (what, at) IS DISTINCT FROM ('processed', i.processed_at)
     UNION ALL
     -- An event that is only forwarded has the outcome "ignored", which would mislead.
     SELECT i.processed_at, 'processed', NULL, 'outcome', jsonb_build_object('state', i.outcome)

@@ -129,7 +129,7 @@ enum tone finding_tone(const struct finding *f)
 /* The comments name the members of struct remedy_button that select the rows. */
 enum button_action {
     BUTTON_RETRY,         /* failed events: cause; endpoint for forwards */
-    BUTTON_RETRY_IGNORED, /* ignored events: endpoint, since */
+    BUTTON_RETRY_IGNORED, /* ignored events: endpoint, since, and type or cause */
     BUTTON_SKIP,          /* as BUTTON_RETRY */
     BUTTON_SKIP_IGNORED,  /* ignored events: endpoint, type, since, before */
     BUTTON_SKIP_FILTERED, /* the same, but only those that livemode or account excluded */
@@ -224,6 +224,7 @@ static const struct {
     [REMEDY_RETRY] = {.is_button = true, .action = BUTTON_RETRY},
     [REMEDY_RETRY_FORWARDS] = {.is_button = true, .action = BUTTON_RETRY},
     [REMEDY_RETRY_IGNORED] = {.is_button = true, .action = BUTTON_RETRY_IGNORED},
+    [REMEDY_RETRY_FILTERED] = {.is_button = true, .action = BUTTON_RETRY_IGNORED},
     [REMEDY_SKIP] = {.is_button = true, .action = BUTTON_SKIP},
     [REMEDY_SKIP_FORWARDS] = {.is_button = true, .action = BUTTON_SKIP},
     [REMEDY_SKIP_IGNORED] = {.is_button = true, .action = BUTTON_SKIP_IGNORED},
@@ -285,6 +286,7 @@ static void add_button(struct page *p, const struct finding *f, enum remedy reme
     } else if (action == BUTTON_RECONCILE || action == BUTTON_RETRY_IGNORED ||
                action == BUTTON_UNPAUSE) {
         button.endpoint = f->subject;
+        button.cause = remedy == REMEDY_RETRY_FILTERED ? CAUSE_FILTERED : NULL;
     } else if (f->remedy == REMEDY_RETRY_FORWARDS) { /* the fingerprint is not that of events */
         button.endpoint = f->endpoint;
         button.cause = f->cause;

@@ -4,7 +4,8 @@
  * no such field, and always acts.
  *
  * The ticket is used up only right before a change. A form that leads to a question or a preview
- * can therefore be sent again, and a double click shows that page. */
+ * can therefore be sent again, and a double click shows that page. A confirmation has
+ * the ticket of the form that led to it, so the browser's Back cannot get a second confirmation. */
 #ifndef HOOKONCE_DASHBOARD_SUBMISSION_H
 #define HOOKONCE_DASHBOARD_SUBMISSION_H
 
@@ -12,6 +13,8 @@
 
 /* Fills p->submission. Must precede any change to p->form. */
 enum status submission_begin(struct page *p) MUST_CHECK;
+/* Gives the confirmation that is being written the ticket of this request. */
+void submission_continue(struct page *p);
 /* Returns whether this request may make its changes. Repeated calls give the same result. After
  * false, the caller need not say why: submission_end replaces the page. */
 bool submission_may_act(struct page *p) MUST_CHECK;

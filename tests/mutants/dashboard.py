@@ -20,6 +20,10 @@ MUTANTS = {
          ["dashboard/test_downloads.py::Downloads::test_filter_and_search"]),
     ),
     12: (
+        ("Back gets a second confirmation",
+         [("src/dashboard/do.c", "submission_continue(p);",
+           "")],
+         ["dashboard/test_no_repeats.py::Back::test_the_form_of_a_confirmed_replay_is_used_up"]),
         ("another site's login opens the dashboard", [("src/dashboard/login.c", "|| hides_password)", "|| !hides_password)")],
          ["dashboard/test_login.py::Passwords::test_the_server_s_word_is_not_enough"]),
         ("the dashboard asks for its password over plain HTTP", [("src/dashboard/login.c", "&& origin_is_exposed(request))", "&& false)")],

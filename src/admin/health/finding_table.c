@@ -91,7 +91,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_ENDPOINT_PAUSED] = {"endpoint_paused", "held", NULL, REMEDY_RESUME_ENDPOINT,
                                  "resume the endpoint when its events can be applied"},
     [FINDING_EVENTS_FILTERED] =
-        {"events_filtered", "ignored", NULL, REMEDY_RETRY_IGNORED,
+        {"events_filtered", "ignored", NULL, REMEDY_RETRY_FILTERED,
          "correct the endpoint's livemode or account key, then retry the events"},
     [FINDING_EVENTS_OVERDUE] =
         {"events_overdue", "overdue", "inbox", REMEDY_WORKER,

@@ -141,6 +141,8 @@ static const struct {
     [REMEDY_RETRY] = {"retry --cause ", CAUSE, ""},
     [REMEDY_RETRY_FORWARDS] = {"retry --endpoint ", ENDPOINT, ""},
     [REMEDY_RETRY_IGNORED] = {"retry --ignored --endpoint ", SUBJECT, ""},
+    [REMEDY_RETRY_FILTERED] = {"retry --ignored --cause '" CAUSE_FILTERED "' --endpoint ", SUBJECT,
+                               ""},
     [REMEDY_SKIP] = {"skip --cause ", CAUSE, " --note TEXT"},
     [REMEDY_SKIP_FORWARDS] = {"skip --endpoint ", ENDPOINT, " --note TEXT"},
     [REMEDY_SKIP_IGNORED] = {"skip --state ignored --endpoint ", SUBJECT, " --note TEXT"},
@@ -276,7 +278,7 @@ struct remedy_scope finding_scope(const struct finding *finding, enum remedy rem
     const bool narrow = remedy == REMEDY_SKIP_IGNORED || remedy == REMEDY_SKIP_FILTERED;
     struct remedy_scope scope = {0};
 
-    if (narrow || remedy == REMEDY_SINK_REPLAY)
+    if (narrow || remedy == REMEDY_RETRY_IGNORED || remedy == REMEDY_SINK_REPLAY)
         scope.type = finding->event_type;
     if (remedy == REMEDY_SKIP_IGNORED && finding->skip_type != NULL)
         scope.type = finding->skip_type;

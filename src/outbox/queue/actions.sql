@@ -41,9 +41,9 @@ UPDATE hookonce_queue
 -- name: queue_keep_deliveries
 -- with: queue_action
 -- Precedes a resend, which overwrites the result in outbox: copies the deliveries of the finished messages into their history.
--- With $replays, the forwards also lose their hookonce_once marks.
+-- With $replays, the forwards also lose their hookonce_once marks. The trigger hookonce_forward_reverted undoes both after a skip.
 WITH delivered AS (
-  SELECT id, published_at, attempts, last_error, confirmed_at, response_ms, response_status, response, receiver.name AS receiver,
+  SELECT id, published_at, attempts, last_error, confirmed_at, response_ms, response_status, response, replay, receiver.name AS receiver,
          (SELECT a.at FROM hookonce_applied AS a WHERE a.message = id) AS marked_at
     FROM outbox, unnest(delivered_to) AS receiver (name)
    WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) AND isfinite(published_at) AND NOT coalesce(redacted, payload = '{}')
@@ -51,9 +51,10 @@ WITH delivered AS (
 ), unmarked AS (
   DELETE FROM hookonce_applied WHERE $replays AND message = ANY (ARRAY(SELECT id FROM delivered))
 )
-INSERT INTO hookonce_attempts (message_id, lease_token, at, attempt, duration_ms, status, sink, error, delivered_at, confirmed_at, marked)
+INSERT INTO hookonce_attempts (message_id, lease_token, at, attempt, duration_ms, status, sink, error, delivered_at, confirmed_at, marked,
+                               replay)
 SELECT id, nextval('outbox_lease_tokens'), published_at - coalesce(ms, 0) * interval '1 millisecond', attempts, coalesce(ms, 0), status,
-       receiver, coalesce(text, ''), published_at, coalesce(marked_at, confirmed_at), marked_at IS NOT NULL
+       receiver, coalesce(text, ''), published_at, coalesce(marked_at, confirmed_at), marked_at IS NOT NULL, replay
   -- An attempt that was delivered despite an error is in the history already, with its response.
   FROM delivered LEFT JOIN LATERAL (SELECT response_ms, response_status, response WHERE last_error IS NULL) AS success (ms, status, text) ON true
 

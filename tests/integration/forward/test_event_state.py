@@ -59,7 +59,7 @@ class Actions(Case):
         self.assertState("resting")
         finding, = self.rows("causes")
         self.assertRegex(finding["advice"], "First look for the effect of each one that hookonce list --endpoint billing --cause %s lists.*Only then" % finding["cause"])
-        self.assertTrue(finding["advice"].endswith("retry the rest"))
+        self.assertTrue(finding["advice"].endswith("retry the rest by their ids"))
         self.assertEqual(len(self.rows("outbox", "--cause", finding["cause"])), 1)
         for cause in finding["command"].split()[-1], "hookonce_once":
             row, = self.rows("list", "--cause", cause)

@@ -275,7 +275,7 @@ class Unconfirmed(Marks):
                 self.assertEqual((self.reviews(), self.attempt(lambda request: code)), ([], 1))
             self.assertEqual((self.state(), self.reviews(), self.attempt(echo())), ("resting", ["message_may_be_there"], 0))
             self.assertIn("the effect may have happened", self.db.one("SELECT detail FROM webhook_reviews"))
-            self.assertIn("1 unconfirmed", self.says("retry", "--yes"))
+            self.assertIn("1 unconfirmed", self.says("retry", "evt_1", "--yes"))
         self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.app.requests}), 1)
 
 
