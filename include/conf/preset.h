@@ -98,6 +98,18 @@ struct preset {
     /* "fetched_singly = on": reconcile fetches the elements of its lists, so each = off is an
      * error. */
     bool fetched_singly;
+    /* A provider may send one event to several webhooks. These copies are one event for each
+     * recipient that they name. A webhook's own number in a header does not name one.
+     *
+     * recipient: if the copies have one id, the member that names a copy's recipient, as
+     * "body:PATH". It must not change between retries. It is appended to the id after a colon,
+     * and an event that is stored under the id alone is found without a previous_id.
+     *
+     * shared_id: if each copy has an id of its own, the header that they share (inbox/copies.h).
+     * The provider must sign only the body.
+     *
+     * Both may be NULL, and neither applies to an id that the endpoint's own lines give. */
+    const char *recipient, *shared_id;
     /* As in struct scheme. It does not apply if the endpoint has the key "signature". */
     const char *second_signature;
     /* For forwards, as in struct scheme; the value "on" sets a flag. other_headers must list every

@@ -1,5 +1,5 @@
 /* copies.h: makes one event of the copies that a provider sends to several subscriptions, each
- * under an id of its own (shared_id in scheme.h). They all take the id of the first as their key.
+ * under an id of its own (shared_id in preset.h). They all take the id of the first as their key.
  *
  * The request context gets the member "copy" on arrival, so that it survives the spool. That is a
  * digest of the shared id, the type, the query, and the signature, which stands for the body and

@@ -30,10 +30,17 @@ bool id_is_digest(const struct scheme *scheme, const char *id) MUST_CHECK;
 /* Writes the members that name a payload's object, each on a line. Returns false if it has none. */
 bool id_read_object(const struct scheme *scheme, const char *type, const char *payload,
                     struct buf *out) MUST_CHECK;
-/* Appends a colon and a payload's recipient (scheme.h). Returns false, and appends nothing, if it
+/* Returns whether the recipient is appended to the id that one of scheme->id gives. A digest
+ * covers it already, and an endpoint's own rule decides alone. */
+bool id_takes_recipient(const struct scheme *scheme, const struct scheme_place *rule) MUST_CHECK;
+/* Appends a colon and a payload's recipient (preset.h). Returns false, and appends nothing, if it
  * names none. doc is optional, as in place.h. */
 bool id_add_recipient(const struct scheme *scheme, const char *payload, const struct jsondoc *doc,
                       struct buf *id);
+/* If id ends in a payload's recipient, writes the part before that, which the copies share, and
+ * returns true. An earlier release may have stored one of them under it. id may be NULL. */
+bool id_without_recipient(const struct scheme *scheme, const char *payload,
+                          const struct jsondoc *doc, const char *id, struct buf *out);
 /* Sets *same to whether the current id rules would give a payload and a stored payload the same id.
  * Both must have been printed by PostgreSQL, so that their members are in the same order.
  * ST_NOMEM. */

@@ -359,11 +359,13 @@ static void keep_preset_id(struct conf_endpoint *e)
 
     memcpy(former.id, e->former.id, sizeof(former.id));
     memcpy(former.older_id, e->former.older_id, sizeof(former.older_id));
+    former.whole_ids = 0;
     e->former = former;
     e->own.former = &e->former;
 }
 
-/* Applies the few keys that may override a built-in scheme (scheme_table.c) to a copy of it. */
+/* Applies the few keys that may override a built-in scheme (scheme_table.c) to a copy of it, and
+ * what its preset says about copies. */
 static void override_row(struct conf_reader *r, struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
@@ -375,9 +377,12 @@ static void override_row(struct conf_reader *r, struct conf_endpoint *e)
     e->row = *scheme;
     e->row.unique_id = e->own.unique_id;
     e->row.retry_changes = e->own.retry_changes;
+    e->row.recipient = e->own.recipient;
+    e->row.shared_id = e->own.shared_id;
     if (conf_given(e, "type"))
         memcpy(e->row.type, e->own.type, sizeof(e->row.type));
-    if (conf_given(e, "type") || conf_given(e, "unique_id") || conf_given(e, "retry_changes"))
+    if (conf_given(e, "type") || conf_given(e, "unique_id") || conf_given(e, "retry_changes") ||
+        e->row.recipient != NULL || e->row.shared_id != NULL)
         e->policy.scheme = &e->row;
     if (conf_given(e, "id") || conf_given(e, "previous_id"))
         override_id(r, e);

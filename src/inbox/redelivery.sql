@@ -34,9 +34,11 @@ WITH given AS (
               -- Several events may share an older id, so the payload must match too.
               AND CASE WHEN w.payload = given.payload THEN true
                        -- The copies for all recipients have the older id, to which the id adds its own.
-                       WHEN $rules ? 'recipient' AND starts_with(given.id, given.older_id || ':')
-                       THEN coalesce(purged_digest IN ('', substr(sha256(convert_to(given.payload::text, 'UTF8')), 1, 16)),
-                                     given.id = given.older_id || ':' || (w.payload #>> string_to_array($rules ->> 'recipient', '.')))
+                       WHEN given.id = given.older_id || ':' || (given.payload #>> rule.recipient)
+                       THEN CASE WHEN purged_digest IS NULL THEN w.payload #>> rule.recipient = given.payload #>> rule.recipient
+                                 -- Another digest proves another copy only if the body has no retry members.
+                                 ELSE purged_digest IN ('', substr(sha256(convert_to(given.payload::text, 'UTF8')), 1, 16))
+                                      OR webhook_without(given.payload, $rules -> 'retry_changes') <> given.payload END
                        -- An id with a digest of the payload is one event's.
                        WHEN given.older_id ~ '[0-9a-f]{64}' THEN true
                        -- All future events would share an id that is a clamped integer.
@@ -51,7 +53,7 @@ WITH given AS (
               AND digest = sha256(convert_to(jsonb_build_array(event_id, v.event_type, given.payload)::text, 'UTF8'))
               AND NOT hookonce_has_receipt($provider, $endpoint, given.id)
             LIMIT 1), id) AS key
-      FROM given
+      FROM given, string_to_array($rules ->> 'recipient', '.') AS rule (recipient)
 
 -- 3. Compare each event with its receipt. Events without one end here.
 ), compared AS MATERIALIZED (

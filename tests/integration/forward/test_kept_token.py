@@ -26,7 +26,7 @@ class KeptToken(Forward):
         self.drain_queue()
         self.assertEqual([request.headers["Authorization"] for request in self.app.requests], [first])
 
-        shown = self.cli("show", "--json", "4711")
+        shown = self.cli("show", "--json", "4711:projects/p/subscriptions/s")
         self.assertIn("ord_2", shown)
         self.assertIn("cannot use Bearer ***", shown)
         for text in shown, self.cli("export", "--payloads"), self.db.one("SELECT receipt::text FROM seen"):

@@ -1,9 +1,13 @@
 """Guarantee 2 for what a provider sends under several ids, or under one id to several recipients."""
 import concurrent.futures
+import hashlib
+import json
 
 import copies
 import hook
+import presets
 from copies import github, linear, shopify
+from sql_handlers import bind
 
 
 class Linear(copies.Case):
@@ -67,6 +71,102 @@ class GitHub(copies.Case):
     def test_a_body_with_too_many_values(self):
         values = [0] * 1000001
         self.expect("accepted", github("d1"), github("d1", 301, values=values))
+
+
+class EachRecipient:
+    """What holds for every preset that has the line "recipient"."""
+
+    def store_under_the_shared_id(self) -> None:
+        self.expect("accepted", self.copy(0))
+        self.dispatch()
+        self.db.sql("UPDATE webhook_inbox SET event_id = '%s'" % self.shared_id)
+
+    def test_each_gets_its_copy_once(self):
+        self.expect("accepted", self.copy(0), self.copy(1))
+        self.expect("duplicate", self.copy(0), self.copy(1, attempt=1), self.copy(0, attempt=2))
+        self.assertEqual((self.ids(), self.db.count("webhook_reviews")), ([self.id_of(0), self.id_of(1)], 0))
+        self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.dispatch()}), 2)
+
+    def test_a_receipt_under_the_shared_id_is_one_recipient_s(self):
+        self.store_under_the_shared_id()
+        self.expect("duplicate", self.copy(0), self.copy(0, attempt=1))
+        self.expect("accepted", self.copy(1))
+        self.expect("duplicate", self.copy(1, attempt=1))
+        self.assertEqual((self.ids(), self.db.count("webhook_reviews")), ([self.shared_id, self.id_of(1)], 0))
+
+    def test_the_same_in_a_batch(self):
+        self.store_under_the_shared_id()
+        answers = self.responder().answers([self.copy(0, attempt=1), self.copy(1), self.copy(0)])
+        self.assertEqual([answer.word for answer in answers], ["duplicate", "accepted", "duplicate"])
+
+    def test_the_retry_of_a_purged_receipt_under_the_shared_id(self):
+        self.store_under_the_shared_id()
+        self.purge_payloads()
+        self.expect("duplicate", self.copy(0), self.copy(0, attempt=1))
+
+    def test_an_own_id_decides_alone(self):
+        self.endpoint("id = " + self.own_id)
+        self.expect("accepted", self.copy(0))
+        self.expect("duplicate", self.copy(1))
+
+    def test_an_own_id_finds_both_kinds_of_receipt(self):
+        self.store_under_the_shared_id()
+        self.expect("accepted", self.copy(1))
+        self.endpoint("id = %s + is:own" % self.own_id)
+        self.expect("duplicate", self.copy(0, attempt=1), self.copy(1, attempt=1))
+        self.assertEqual(self.ids(), [self.shared_id, self.id_of(1)])
+
+    def test_spool(self):
+        self.store_under_the_shared_id()
+        self.endpoint(is_down=True)
+        self.expect("spooled", self.copy(1), self.copy(0, attempt=1), self.copy(1, attempt=1))
+        self.endpoint()
+        self.drain_queue()
+        self.assertEqual(self.ids(), [self.shared_id, self.id_of(1)])
+
+
+class Trello(EachRecipient, copies.Trello):
+    own_id = "body:action.id"
+
+    def test_a_kept_event_under_the_shared_id_is_applied_by_its_retry(self):
+        self.write_conf(presets.section("trello"), "mode = both")
+        self.db.sql("CREATE FUNCTION note(event jsonb) RETURNS void LANGUAGE plpgsql AS 'BEGIN INSERT INTO notes VALUES (event); END';"
+                    + bind("*", "note(jsonb)", "trello"))
+        self.assertAnswer(hook.cgi(self.env, *self.copy(0)), 500)
+        self.db.sql("UPDATE webhook_inbox SET event_id = 'a1'; CREATE TABLE notes (event jsonb)")
+        self.expect("processed", self.copy(1), self.copy(0, attempt=1))
+        self.assertEqual((self.ids(), self.db.count("notes")), (["a1", "a1:2"], 2))
+
+
+class Slack(EachRecipient, copies.Slack):
+    own_id = "body:event_id"
+
+    def test_the_provider_s_id_finds_the_copies(self):
+        self.expect("accepted", self.copy(0), self.copy(1))
+        self.assertCountEqual([row["event_id"] for row in json.loads(self.cli("find", "Ev1", "--json"))], ["Ev1:1", "Ev1:2"])
+
+    def test_a_digest_is_not_extended(self):
+        self.event = lambda recipient, attempt: {"type": "app_rate_limited", "api_app_id": recipient}
+        self.expect("accepted", self.copy(0))
+        self.assertEqual(self.ids(), [hashlib.sha256(self.copy(0)[1]).hexdigest()])
+
+
+class PubSub(EachRecipient, copies.PubSub):
+    own_id = "body:message.messageId"
+
+
+class HubSpot(EachRecipient, copies.HubSpot):
+    own_id = "body:eventId"
+
+    def test_a_receipt_under_the_previous_id_is_found_too(self):
+        self.expect("accepted", self.copy(0))
+        self.db.sql("UPDATE webhook_inbox SET event_id = '1:deal.propertyChange:2:3'")
+        self.expect("duplicate", self.copy(0, attempt=1))
+        self.expect("accepted", self.copy(1))
+
+
+class DocuSign(EachRecipient, copies.DocuSign):
+    own_id = "body:data.envelopeId"
 
 
 class Shopify(copies.Case):

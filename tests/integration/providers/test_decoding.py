@@ -13,6 +13,7 @@ from scheme_case import b64, mac
 
 CUSTOM = "[endpoint acme]\npath = /webhooks/acme\nprovider = hmac\nsender = acme\nsecret = the secret\n%s\n"
 HMAC = CUSTOM % "header = X-Sign\nid = body:id\ntype = is:any\n%s"
+SUBSCRIPTION = ":projects/p/subscriptions/s"  # ends the id of an event from Pub/Sub
 PERSON = "zoe@example.com"
 EFFECTS = """CREATE TABLE effects (event jsonb);
     CREATE FUNCTION effect(event jsonb) RETURNS void LANGUAGE sql AS 'INSERT INTO effects VALUES (event)';
@@ -115,7 +116,7 @@ class Paths(app_stores.Case):
         self.deliver_all(self.start(self.sections("mode = async\n")), "accepted")
         self.drain_queue()
         self.assertHandled(1)
-        self.cli("retry", "--yes", "--processed", "a15", "g15", "w15")
+        self.cli("retry", "--yes", "--processed", "a15", "g15" + SUBSCRIPTION, "w15")
         self.drain_queue()
         self.assertHandled(2)
 
@@ -134,7 +135,7 @@ class Paths(app_stores.Case):
                                presets.section("google-pubsub", more="forward = google-pubsub\n") + sinks)
         for person in PERSON, "somebody@example.com":
             self.deliver_all(responder, None, person=person)
-        self.assertCountEqual(self.sent(), ["a15", "g15", "w15"])
+        self.assertCountEqual(self.sent(), ["a15", "g15" + SUBSCRIPTION, "w15"])
 
     def test_find_show_export_and_erase(self):
         responder = self.start(self.sections())
@@ -142,20 +143,21 @@ class Paths(app_stores.Case):
             self.deliver_all(responder, None, person=person, attempt=attempt)
         self.assertAnswer(self.post(responder, "google-pubsub", pubsub_body("binary", b"\n\x0f" + PERSON.encode() + b"\xff")), 200)
         self.drain_queue()
-        self.assertCountEqual([row["event_id"] for row in json.loads(self.cli("find", PERSON, "--json"))], ["a15", "g15", "w15", "binary"])
-        for event_id in "a15", "g15", "w15":
+        self.assertCountEqual([row["event_id"] for row in json.loads(self.cli("find", PERSON, "--json"))],
+                              ["a15", "g15" + SUBSCRIPTION, "w15", "binary" + SUBSCRIPTION])
+        for event_id in "a15", "g15" + SUBSCRIPTION, "w15":
             self.assertIn(PERSON, self.cli("show", event_id))
         self.assertEqual(self.cli("export", "--payloads").count(PERSON), 4)
         self.cli("erase", "--yes", PERSON)
         self.assertEqual(self.db.sql("SELECT event_id FROM webhook_inbox WHERE raw_body IS NOT NULL OR payload <> '{}' ORDER BY 1"),
-                         [("a20",), ("g20",), ("w20",)])
+                         [("a20",), ("g20" + SUBSCRIPTION,), ("w20",)])
         self.assertEqual(self.db.count("webhook_variants", "raw_body IS NOT NULL OR payload IS NOT NULL"), 0)
 
     def test_find_by_the_ids_of_the_stores(self):
         responder = self.start(self.sections() + presets.section("google-play"))
         self.deliver_all(responder, None, person="account-7")
         self.assertAnswer(self.post(responder, "google-play", pubsub_body("p", app_stores.play_notification(token="Abc.de-f"))), 200)
-        for word, found in ("1001", "a9"), ("1002", "a9"), ("account-7", "w9 g9 a9"), ("Abc.de-f", "p"), ("site-1", "w9"):
+        for word, found in ("1001", "a9"), ("1002", "a9"), ("account-7", "w9 g9%s a9" % SUBSCRIPTION), ("Abc.de-f", "p"), ("site-1", "w9"):
             self.assertEqual([row["event_id"] for row in json.loads(self.cli("find", word, "--json"))], found.split(), word)
 
     def test_more_than_the_largest_message_is_refused_unread(self):

@@ -206,7 +206,7 @@ ROWS = {
     "gocardless": (signs("Webhook-Signature"), {"events": [{"id": "{tag}", "resource_type": "payments", "action": "failed"}]}, "{tag}",
                    "payments:failed"),
     "google-pubsub": (google, {"message": {"messageId": "{tag}", "data": b64(b'{"order": 1}')}, "subscription": "projects/p/subscriptions/s"},
-                      "{tag}", "message"),
+                      "{tag}:projects/p/subscriptions/s", "message"),
     "hubspot": (signs("X-HubSpot-Signature-v3", text="POST{url}{body}{time}", encode=b64, ms=True, stamp="X-HubSpot-Request-Timestamp"),
                 [{"eventId": 1, "subscriptionType": "deal.creation", "objectId": 2, "occurredAt": 3}], "1:deal.creation:2:3", "deal.creation"),
     "huggingface": (token("X-Webhook-Secret"), {"event": {"scope": "repo", "action": "update"}}, DIGEST, "repo:update"),
