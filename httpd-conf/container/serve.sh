@@ -49,13 +49,19 @@ prepare_spool() {
     echo "hookonce: $problem" >&2
 }
 
-print_logins() {
+# The mounted file is not copied, so that an edit takes effect at once.
+prepare_logins() {
+    logins=/dev/null
+    if [ -e /etc/hookonce.users ]; then
+        logins=/etc/hookonce.users
+        [[ ! -d $logins && -r $logins ]] || fail "uid $EUID cannot read the file $logins"
+    fi
     if [ -n "${HOOKONCE_DASHBOARD_PASSWORD:-}" ]; then
-        echo "admin:{SHA}$(printf %s "$HOOKONCE_DASHBOARD_PASSWORD" | openssl sha1 -binary | base64)"
-    elif [ ! -e /etc/hookonce.users ]; then
+        export HOOKONCE_SERVE_ADMIN_FILE=$runtime/admin
+        echo "admin:{SHA}$(printf %s "$HOOKONCE_DASHBOARD_PASSWORD" | openssl sha1 -binary | base64)" >"$HOOKONCE_SERVE_ADMIN_FILE"
+    elif [ "$logins" = /dev/null ]; then
         echo "hookonce: the dashboard has no login: set HOOKONCE_DASHBOARD_PASSWORD" >&2
     fi
-    [ ! -e /etc/hookonce.users ] || cat /etc/hookonce.users || fail "uid $EUID cannot read the file /etc/hookonce.users"
 }
 
 print_addresses() {
@@ -71,7 +77,7 @@ check PORT '[1-9][0-9]{0,4}' "a port number"
 prepare_configuration
 explain_spool
 prepare_spool
-print_logins >"$runtime/users"
+prepare_logins
 export HOOKONCE_SERVE_KEEP_USER=1 # also as uid 0, whoever owns a mounted configuration
-exec $hookonce serve --raw-log --port "${PORT:-8080}" --listen "$(print_addresses)" --logins "$runtime/users" \
+exec $hookonce serve --raw-log --port "${PORT:-8080}" --listen "$(print_addresses)" --logins "$logins" \
     --purge="${HOOKONCE_PURGE_OPTIONS:-}"

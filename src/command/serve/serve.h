@@ -6,6 +6,7 @@
 #include "cli/serving.h"
 #include "database.h"
 #include "endpoint.h"
+#include "logins.h"
 #include "parts.h"
 #include "web_server.h"
 
@@ -14,6 +15,7 @@ struct serve {
     struct state state;
     struct serving serving;
     struct web_server web;
+    struct logins logins;
     bool is_private; /* the database is, and so runs as a part */
     struct database database;
     struct parts parts;

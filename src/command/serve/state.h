@@ -35,6 +35,11 @@ const char *state_path(const struct state *state, const char *name, char path[ST
 /* Replaces a file in one step. */
 enum status state_write(const struct state *state, const char *name,
                         const struct buf *content) MUST_CHECK;
+/* Replaces a file with a symbolic link. */
+enum status state_link(const struct state *state, const char *name, const char *target) MUST_CHECK;
+/* Makes a path absolute, for the servers that run in the directory. Links are not resolved, because
+ * a file may be replaced by changing one. */
+enum status state_absolute(const char *path, char out[CONF_PATH_MAX]) MUST_CHECK;
 /* Creates a subdirectory for the parts, unless it exists. */
 enum status state_subdirectory(const struct state *state, const char *name) MUST_CHECK;
 /* Reads a file. If there is none, first creates it from a prefix and up to 32 random bytes in hex.

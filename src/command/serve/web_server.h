@@ -7,22 +7,19 @@
 #include "process.h"
 
 #define WEB_SERVER_DASHBOARD "/hookonce/dashboard"
-#define WEB_SERVER_LOGIN     "admin"
 
 struct web_server {
     char lighttpd[CONF_PATH_MAX], conf[STATE_PATH_MAX];
     struct process server;
     int port;
     int responder_fd, dashboard_fd; /* listening FastCGI sockets */
-    struct buf password;            /* empty with a file of logins; the caller wipes it */
 };
 
 /* Finds lighttpd and reserves the port on 127.0.0.1; 0 chooses a free one. more is the value of
  * --listen, or NULL. */
 enum status web_server_bind(struct web_server *web, int port, const char *more) MUST_CHECK;
-/* Writes the files and opens the FastCGI sockets. logins is an htpasswd file, or NULL. */
-enum status web_server_prepare(const struct state *state, struct web_server *web,
-                               const char *logins) MUST_CHECK;
+/* Writes the configuration and opens the FastCGI sockets. */
+enum status web_server_prepare(const struct state *state, struct web_server *web) MUST_CHECK;
 /* Begins to accept connections on the reserved addresses. */
 enum status web_server_listen(const struct web_server *web) MUST_CHECK;
 /* Closes this process's copies of those sockets, so that the port closes when lighttpd stops. */

@@ -1,5 +1,6 @@
 """hookonce serve, with the real lighttpd and PostgreSQL. The container's and the demo's tests cover its other options."""
 import base64
+import hashlib
 import hmac
 import json
 import os
@@ -17,6 +18,10 @@ import process_tree
 import releases
 from marking_route import key_is_signed
 from serving import PATH, STRIPE, ServeCase
+
+
+def password_line(name: str, password: str) -> str:
+    return "%s:{SHA}%s\n" % (name, base64.b64encode(hashlib.sha1(password.encode()).digest()).decode())
 
 
 class Serve(ServeCase):
@@ -67,6 +72,54 @@ class Serve(ServeCase):
         self.assertEqual(signature, hook.sign(stripe.body, hook.SECRET, signature[2:].split(",")[0]))
         shared = self.shown(r"^library +HOOKONCE_SECRET=(\w+)$")[1]
         self.assertTrue(key_is_signed(github, shared) and key_is_signed(stripe, shared))
+
+    def start_with_logins(self, mode, **variables):
+        """Returns the password file, in which anna and ben have their names as passwords."""
+        users = pathlib.Path(self.user.home, "users")
+        users.write_text(password_line("anna", "anna") + password_line("ben", "ben"))
+        users.chmod(mode)
+        self.start(*STRIPE, "--database", self.db.url, "--forward", "off", "--logins", "users", **variables)
+        return users
+
+    def admitted(self, *logins):
+        def status(login):
+            header = {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()}
+            return hook.http(self.port, method="GET", path="/hooks/log", headers=header).status
+        return [login for login in logins if status(login) == 200]
+
+    @hook.long
+    def test_a_change_of_logins_takes_effect_at_once(self):
+        users, logins = self.start_with_logins(0o644), ("anna:anna", "anna:new", "ben:ben")
+        self.assertEqual(self.admitted(*logins), ["anna:anna", "ben:ben"])
+        users.write_text(password_line("anna", "new"))
+        self.assertEqual(self.admitted(*logins), ["anna:new"])
+        users.unlink()
+        self.assertEqual(self.admitted(*logins), [])
+        users.write_text(password_line("ben", "ben"))
+        self.assertEqual(self.admitted(*logins), ["ben:ben"])
+        self.assertEqual(self.serve.interrupt(), 0)
+        self.start(*STRIPE, "--database", self.db.url, "--forward", "off")
+        self.assertEqual((self.admitted(*logins), users.read_text()), ([], password_line("ben", "ben")))
+
+    @hook.long
+    def test_the_container_s_admin_stands_beside_the_file(self):
+        admin = pathlib.Path(self.user.home, "admin")
+        admin.write_text(password_line("admin", "own"))
+        users, logins = self.start_with_logins(0o644, HOOKONCE_SERVE_ADMIN_FILE=str(admin)), ("admin:own", "admin:other", "admin2:x", "ben:ben")
+        self.assertEqual(self.admitted(*logins), ["admin:own", "ben:ben"])
+        users.write_text(password_line("admin", "other") + password_line("admin2", "x"))
+        self.assertEqual(self.admitted(*logins), ["admin:own", "admin2:x"])
+
+    @hook.long
+    @unittest.skipIf(os.geteuid() != 0, "needs root")
+    def test_a_change_of_logins_that_only_root_can_read(self):
+        self.log_in(root=True)
+        users, logins = self.start_with_logins(0o600), ("anna:anna", "anna:new", "ben:ben")
+        self.assertEqual(self.admitted(*logins), ["anna:anna", "ben:ben"])
+        users.write_text(password_line("anna", "new"))
+        hook.wait_for(lambda: self.admitted(*logins) == ["anna:new"], hook.PATIENCE)
+        users.unlink()
+        hook.wait_for(lambda: self.admitted(*logins) == [], hook.PATIENCE)
 
     def test_an_option_must_belong_to_one_provider(self):
         self.says(2, "write --forward after the --provider", "serve", "--forward", self.application.url, *STRIPE, "--provider", "github")
