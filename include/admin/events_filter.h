@@ -21,6 +21,7 @@ struct events_filter {
     const char *cause;    /* a cause's name, or part of the error */
     bool failed;          /* has failed at some time (event_failures.h) */
     const char *word;     /* a search for it finds the event (search.h) */
+    bool subjects_only;   /* for that search */
     const char *ids;      /* separated by newlines; "" matches nothing */
     bool ids_piped;       /* they are a query's result, not an operator's choice */
     int64_t since, until; /* of received_at; until is exclusive */

@@ -72,6 +72,7 @@ enum status events_search(struct db *db, struct events_filter *filter, struct db
                   SQL(events_search, .filters = EVENTS_FILTERS(filter), .word = TEXT(filter->word),
                       .anywhere = TEXT(pattern.anywhere.data),
                       .delimited = TEXT(pattern.delimited.data),
+                      .subjects_only = BOOL(filter->subjects_only),
                       .customers = TEXT(known != NULL ? known : customers.keys)),
                   &rows));
     db_rows_free(*keys);

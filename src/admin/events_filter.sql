@@ -8,7 +8,8 @@
 -- for any id with that prefix, as step 2 of search.sql does.
 WITH search AS NOT MATERIALIZED (
   SELECT $word::text AS word, $anywhere::text AS anywhere, $delimited::text AS delimited,
-         nullif($customers, '{}')::text[] AS customers, NULL::int AS most, $period::tstzrange AS times, false AS whole_index
+         nullif($customers, '{}')::text[] AS customers, $subjects_only::boolean AS subjects_only,
+         NULL::int AS most, $period::tstzrange AS times, false AS whole_index
 ), :search_hits, keys AS MATERIALIZED (
   SELECT provider, endpoint, event_id FROM webhook_inbox
    WHERE starts_with(event_id, $word) AND :period_filter

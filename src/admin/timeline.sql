@@ -106,14 +106,16 @@ CASE WHEN site.only_forwarded AND e.state = 'processed' AND e.forward IS NULL TH
    FROM webhook_variants AS v
   WHERE (v.provider, v.endpoint, v.event_id) = (i.provider, i.endpoint, i.event_id))
 
+-- name: receipt_subjects
+-- A FROM item: what the receipt with the column "payload" is about, as pairs of a label and a word to search for.
+(VALUES ('customer', coalesce(payload #>> '{data,object,customer,id}', payload #>> '{data,object,customer}',
+                              payload #>> '{customer,email}', payload ->> 'email')),
+        (coalesce(payload #>> '{data,object,object}', 'object'), payload #>> '{data,object,id}'),
+        ('repository', payload #>> '{repository,full_name}')) AS subjects (label, word)
+
 -- name: timeline_subjects
--- What the receipt is about, as pairs of a label and a word to search for.
 SELECT subjects.label, subjects.word
-  FROM webhook_inbox, LATERAL (VALUES
-       ('customer', coalesce(payload #>> '{data,object,customer,id}', payload #>> '{data,object,customer}',
-                             payload #>> '{customer,email}', payload ->> 'email')),
-       (coalesce(payload #>> '{data,object,object}', 'object'), payload #>> '{data,object,id}'),
-       ('repository', payload #>> '{repository,full_name}')) AS subjects (label, word)
+  FROM webhook_inbox, LATERAL :receipt_subjects
  WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id) AND length(subjects.word) BETWEEN 1 AND 255
 
 -- name: timeline_reviews

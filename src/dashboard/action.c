@@ -214,7 +214,7 @@ enum status action_events(struct page *p, const struct action *action, const cha
     if (value != NULL) {
         read_row(p, value, endpoint, &change.filter);
     } else if (!filter_read(p, &p->form, &change.filter, wrong)) {
-        page_error(p, 400, "Nothing was changed", wrong);
+        page_error(p, p->code, "Nothing was changed", wrong);
         return ST_OK;
     }
     action_actor(p, action, change.filter.ids, &actor);

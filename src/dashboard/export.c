@@ -98,12 +98,16 @@ static enum status export_fields(struct page *p, struct fields *fields, bool pay
     const char *format = fields_get(fields, "format");
     struct download download = {p, format == NULL ? &export_jsonl : export_find_format(format)};
     struct export_query query = {.payloads = payloads};
-    char wrong[FIELDS_WRONG_MAX] = "The format must be csv or jsonl.";
+    char wrong[FIELDS_WRONG_MAX];
 
     if (download.format == &export_csv) /* a download is opened with a double click */
         download.format = &export_excel;
-    if (download.format == NULL || !filter_read(p, fields, &query.filter, wrong)) {
-        page_error(p, 400, "Nothing was exported", wrong);
+    if (download.format == NULL) {
+        page_error(p, 400, "Nothing was exported", "The format must be csv or jsonl.");
+        return ST_OK;
+    }
+    if (!filter_read(p, fields, &query.filter, wrong)) {
+        page_error(p, p->code, "Nothing was exported", wrong);
         return ST_OK;
     }
     if (payloads)

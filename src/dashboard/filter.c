@@ -22,8 +22,8 @@ static bool read_conditions(const struct fields *fields, struct events_filter *f
     return true;
 }
 
-bool filter_read(struct page *p, struct fields *fields, struct events_filter *filter,
-                 char wrong[FIELDS_WRONG_MAX])
+static bool read_fields(struct page *p, struct fields *fields, struct events_filter *filter,
+                        char wrong[FIELDS_WRONG_MAX])
 {
     *filter = (struct events_filter){
         .endpoint = fields_trim(fields, "endpoint"),
@@ -33,11 +33,28 @@ bool filter_read(struct page *p, struct fields *fields, struct events_filter *fi
         .cause = fields_get(fields, "cause"),
         .failed = fields_get(fields, "failed") != NULL,
         .word = fields_trim(fields, "search"),
+        .subjects_only = !p->is_operator,
         .until_id = fields_get(fields, "before_id"),
     };
     return fields_time(fields, "since", "Since", &filter->since, wrong) &&
            fields_time(fields, "before", "Before", &filter->until, wrong) &&
            read_conditions(fields, filter, wrong);
+}
+
+bool filter_read(struct page *p, struct fields *fields, struct events_filter *filter,
+                 char wrong[FIELDS_WRONG_MAX])
+{
+    if (!read_fields(p, fields, filter, wrong)) {
+        p->code = 400;
+        return false;
+    }
+    if (filter->when[0] != '\0' && !p->is_operator) {
+        p->code = 403;
+        snprintf(wrong, FIELDS_WRONG_MAX,
+                 "Only operators can use a condition, because it reveals what payloads contain.");
+        return false;
+    }
+    return true;
 }
 
 /* A part of a filter as text. */

@@ -9,8 +9,8 @@
 #define FILTER_FIELDS   "endpoint forward type state cause failed search when since before before_id"
 #define FILTER_TIME_MAX 64
 
-/* The filter points into fields and p->states. Returns false if a field is invalid, with a message
- * that names it. */
+/* The filter points into fields and p->states. Returns false if a field is invalid, or if
+ * the user may not use it. wrong then names it, and p->code is set. */
 bool filter_read(struct page *p, struct fields *fields, struct events_filter *filter,
                  char wrong[FIELDS_WRONG_MAX]) MUST_CHECK;
 /* Adds the filter to a form. Its times are in UTC there, so that they mean the same later. */
