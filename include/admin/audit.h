@@ -13,6 +13,7 @@ struct actor {
     char name[ACTOR_NAME_MAX];
     char command[ACTOR_COMMAND_MAX]; /* the change as a command line: "retry --endpoint shop" */
     const char *note;                /* may be NULL */
+    int64_t at;                      /* when a change was made, in seconds since 1970; 0: now */
     bool unlogged;                   /* set when the role lacked the privilege to write the entry */
     bool truncated;                  /* command was too long, and ends in "..." */
 };

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { LOCK_WAIT_MS = 15000, AUDIT_MS = 10000, LATE_SECONDS = 60, NOTE_MAX = 1024 };
+enum { LOCK_WAIT_MS = 15000, AUDIT_MS = 10000, NOTE_MAX = 1024 };
 
 struct audit_entry {
     char who[ACTOR_NAME_MAX], command[ACTOR_COMMAND_MAX], note[NOTE_MAX];
@@ -81,16 +81,11 @@ enum status snoozes_load(const struct conf *conf, struct alert_list *snoozes,
 
 static bool write_entry(struct db *db, const struct audit_entry *entry, bool *unlogged)
 {
-    struct actor actor = {.note = entry->note[0] != '\0' ? entry->note : NULL};
-    char note[2 * NOTE_MAX], time[TEXT_TIME_MAX];
+    struct actor actor = {.note = entry->note[0] != '\0' ? entry->note : NULL, .at = entry->at};
     enum status status;
 
     memcpy(actor.name, entry->who, sizeof(actor.name));
     memcpy(actor.command, entry->command, sizeof(actor.command));
-    if (clock_wall() - entry->at > LATE_SECONDS && finding_time(entry->at, time) != NULL) {
-        snprintf(note, sizeof(note), "(at %s) %s", time, entry->note);
-        actor.note = note;
-    }
     status = audit_record(db, &actor, 1);
     *unlogged = actor.unlogged;
     return status == ST_OK && !actor.unlogged;

@@ -66,8 +66,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
          "create the function again, or delete its row in webhook_handlers"},
     [FINDING_HANDLER_RENAMED] = {"handler_renamed", "renamed", "handlers", REMEDY_HANDLERS,
                                  "put the function's new name into webhook_handlers"},
-    [FINDING_DELIVERIES_FAILED] = {"deliveries_failed", "failed", "inbox", REMEDY_DOCTOR,
-                                   "fix the error, then have the provider resend the events"},
+    [FINDING_DELIVERIES_FAILED] =
+        {"deliveries_failed", "failed", "inbox", REMEDY_DOCTOR,
+         "fix the error, then have the provider resend the events that it does not retry"},
     [FINDING_DELIVERIES_REJECTED] = {"deliveries_rejected", "refused", "inbox", REMEDY_CONFIG,
                                      "compare the endpoint's settings with the provider's",
                                      .label = "rejected", .check_label = "refused"},

@@ -37,6 +37,16 @@ class Outage(health_case.Case):
         self.configure("forward = %s/route\nrule = front" % self.server.url, top=self.spool, database=NOWHERE)
         self.assertEqual(self.fate()[0], "Passed on")
 
+    def test_a_provider_that_retries_need_not_resend(self):
+        self.configure("mode = sync")
+        self.handler("RAISE 'boom'")
+        self.pay(500)
+        for retries, more in (True, ""), (False, "retry_window = 0"):
+            self.configure("mode = sync\n" + more)
+            for text in self.ok("causes"), " ".join(self.page("").texts):
+                text = " ".join(text.split())
+                self.assertEqual(("provider retries by itself" in text, "provider resend" in text), (retries, not retries), text)
+
     def test_no_card_without_an_outage(self):
         for page in "", "setup", "alerts":
             self.assertNotIn(CARD, self.page(page).texts)

@@ -315,9 +315,10 @@ class Snoozes(alert_case.Case):
         self.alerts(database=NOWHERE)
         self.ok("alerts", "snooze", "all", "--for", "2h", "--note", "upgrade")
         self.assertEqual(self.tick(), [])
+        self.elapse(3600)
         self.alerts()
         self.assertEqual(self.tick(), [])
-        self.assertEqual(self.db.sql("SELECT note FROM hookonce_actions WHERE command ~ '^alerts'"), [("upgrade",)])
+        self.assertEqual(self.db.sql("SELECT note, at < now() - interval '1 hour' FROM hookonce_actions WHERE command ~ '^alerts'"), [("upgrade", "t")])
         self.ok("alerts", "unsnooze", "all")
         self.assertEqual(self.db.sql("SELECT command FROM hookonce_actions WHERE command ~ '^alerts' ORDER BY id"),
                          [("alerts snooze all --for 2h",), ("alerts unsnooze all",)])
