@@ -34,4 +34,8 @@ UPDATE outbox AS o
        confirmed_at = CASE WHEN d.marked IS NOT TRUE THEN d.confirmed_at END
   FROM delivery AS d WHERE o.id = d.message_id;
 
+ALTER TABLE hookonce_sinks ADD COLUMN IF NOT EXISTS tested_at timestamptz;
+
+ALTER TABLE hookonce_sinks ADD COLUMN IF NOT EXISTS test_error text;
+
 INSERT INTO hookonce_versions (version, name) VALUES (55, 'deliveries');

@@ -30,6 +30,7 @@ static void read_events(const struct db_rows *rows, int row, struct traffic *t)
 {
     t->known = true;
     t->provider = db_value(rows, row, TRAFFIC_PROVIDER);
+    t->has_real |= db_true(rows, row, TRAFFIC_HAS_REAL);
     t->events += db_number(rows, row, TRAFFIC_DAY);
     t->duplicates += db_number(rows, row, TRAFFIC_REPEATS);
     t->pending += db_number(rows, row, TRAFFIC_WAITING);
@@ -269,7 +270,7 @@ void endpoint_badge(struct page *p, const struct health *health, const char *nam
         ui_badge(&p->html, TONE_WARN, "Paused");
     else if (f != NULL)
         ui_badge(&p->html, finding_tone(f), finding_status(f));
-    else if (traffic->events > 0)
+    else if (traffic->has_real)
         ui_badge(&p->html, TONE_GOOD, "Receiving");
     else
         ui_badge(&p->html, TONE_PLAIN, "Idle");

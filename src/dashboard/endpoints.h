@@ -10,8 +10,9 @@
 #define TRAFFIC_HOURS 48
 
 struct traffic {
-    bool known;                                   /* to the configuration or the database */
-    const char *provider;                         /* may be NULL */
+    bool known;           /* to the configuration or the database */
+    bool has_real;        /* one of the events is from the provider, and no test event */
+    const char *provider; /* may be NULL */
     int64_t events, duplicates, rejected, failed; /* within 24 hours */
     int64_t pending, dead;
     int64_t retrying_forwards;

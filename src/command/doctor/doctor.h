@@ -76,8 +76,11 @@ void doctor_alerts(struct doctor *d, const struct conf *conf);
 /* Notes a server whose database the daily backup does not dump. */
 void doctor_backup(struct doctor *d, const struct conf *conf);
 
-/* Checks whether the sinks of type http can be reached. */
-void doctor_sinks(struct doctor *d, const struct conf *conf);
+/* Checks whether the sinks of type http can be reached, and stores the forwards' results unless db
+ * is NULL. */
+void doctor_sinks(struct doctor *d, struct db *db, const struct conf *conf);
+/* Notes each forward whose last such test has failed. Sends nothing. */
+void doctor_failed_tests(struct doctor *d, struct db *db, const struct conf *conf);
 /* Checks the rule that sends the provider's requests for a forward's URL to hookonce. */
 void doctor_rule(struct doctor *d, const struct conf_sink *forward, const char *url);
 /* Says how to check the rule of each payment gateway's forward. Sends nothing: a route is called

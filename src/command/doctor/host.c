@@ -298,6 +298,9 @@ static void check_alert_state(struct doctor *d, const struct conf *conf)
             ADVICE(
                 "never run on this host: add hookonce alerts run to cron, or enable hookonce-alerts.timer",
                 "never run on this host: see the monitoring guide"));
+    else if (snooze_find(&state, SNOOZE_ALL, "") != NULL)
+        doctor_report(d, DOCTOR_NOTE, "alerts", "last run %s ago, but they are all snoozed",
+                      text_age(clock_wall() - state.ran_at, age));
     else if (findings_find(&d->health.findings, FINDING_ALERTS_STALE, NULL) == NULL)
         doctor_report(d, DOCTOR_OK, "alerts", "last run %s ago, %d snoozed",
                       text_age(clock_wall() - state.ran_at, age), state.snoozes.count);

@@ -77,7 +77,9 @@ static enum status run_checks(struct command *c)
         doctor_backup(&d, conf);
     doctor_findings(&d);
     if (conf != NULL && c->value[SINKS] != NULL)
-        doctor_sinks(&d, conf);
+        doctor_sinks(&d, db, conf);
+    else if (db != NULL)
+        doctor_failed_tests(&d, db, conf);
     if (conf != NULL && c->count > 0 && !url_checked)
         doctor_url(&d, conf, c->args[0]);
     if (conf != NULL && c->count == 0)

@@ -1,6 +1,7 @@
 /* Checks over the network: of the URL that the provider posts to, and of the sinks. */
 #include "doctor.h"
 
+#include "admin/forward_proof.h"
 #include "command/send/probe.h"
 #include "command/send/reach.h"
 #include "command/send/server_errors.h"
@@ -8,6 +9,7 @@
 #include "common/audience.h"
 #include "common/clock.h"
 #include "common/jsonobject.h"
+#include "common/text.h"
 #include "common/url.h"
 #include "conf/sink_advice.h"
 #include "conf/tenant.h"
@@ -49,9 +51,31 @@ static void report_unreachable(struct doctor *d, const struct conf_sink *sink,
                   error);
 }
 
-/* Sends the dispatcher's probe. Any response shows that the receiver's server is running. */
+/* The probe's URL is not the route, so any status up to 501 may come from a working application.
+ * The higher ones are those of a proxy or a web server that cannot reach it. */
+static bool is_gateway_error(int code)
+{
+    return code >= 502;
+}
+
+static void report_reachable(struct doctor *d, const struct conf_sink *sink,
+                             const struct sink_request *probe, int code)
+{
+    const char *problem = findings_failing(&d->health.findings, sink->name);
+
+    if (problem == NULL && code == 500)
+        problem = "it responds with HTTP 500: see its log";
+    if (problem != NULL)
+        doctor_report(d, DOCTOR_NOTE, sink->name, "the %s is reachable, but %s", receiver_of(sink),
+                      problem);
+    else
+        doctor_report(d, DOCTOR_OK, sink->name, "the %s is reachable%s", receiver_of(sink),
+                      probe->connect_only ? " (its URL has no path, so no request was sent)" : "");
+}
+
+/* Sends the dispatcher's probe, and leaves error empty if the receiver responds. */
 static void check_sink(struct doctor *d, struct web *web, const struct conf_sink *sink,
-                       const struct sink_request *probe)
+                       const struct sink_request *probe, char error[WEB_ERROR_MAX])
 {
     const struct web_call call = {.url = probe->url.data,
                                   .headers = probe->headers.data,
@@ -60,31 +84,58 @@ static void check_sink(struct doctor *d, struct web *web, const struct conf_sink
                                                                                  : sink_max_ms(),
                                   .response_max = SINK_RESPONSE_MAX,
                                   .authorities = sink->authorities};
-    const char *failing = findings_failing(&d->health.findings, sink->name);
     SCOPED(web_response) response = {0};
 
-    if (web_call(web, &call, &response) == ST_OK)
-        doctor_report(d, failing != NULL ? DOCTOR_NOTE : DOCTOR_OK, sink->name,
-                      "the %s is reachable%s%s", receiver_of(sink), failing != NULL ? ", but " : "",
-                      failing != NULL ? failing : "");
-    else
+    if (web_call(web, &call, &response) != ST_OK) {
+        text_clean(error, WEB_ERROR_MAX, response.error, WEB_ERROR_MAX, 0);
         report_unreachable(d, sink, &response);
+    } else if (is_gateway_error(response.code)) {
+        snprintf(error, WEB_ERROR_MAX, "HTTP %d", response.code);
+        doctor_report(d, DOCTOR_FAILED, sink->name,
+                      "the %s cannot be reached: its web server responds with %s: check that the "
+                      "%s runs",
+                      receiver_of(sink), error, receiver_of(sink));
+    } else {
+        report_reachable(d, sink, probe, response.code);
+    }
 }
 
-void doctor_sinks(struct doctor *d, const struct conf *conf)
+/* A standby and the monitoring role cannot store the result, which is printed all the same. */
+static void test_sink(struct doctor *d, struct db *db, struct web *web,
+                      const struct conf_sink *sink)
+{
+    SCOPED(sink_request) probe = {0};
+    char error[WEB_ERROR_MAX] = "";
+
+    if (sink_request_init(&probe, sink, &(struct sink_message){.probe = true}) != ST_OK) {
+        doctor_report(d, DOCTOR_FAILED, sink->name, "out of memory");
+        return;
+    }
+    check_sink(d, web, sink, &probe, error);
+    if (db != NULL && sink->forwarded != NULL)
+        forward_proof_store_test(db, sink->name, error[0] != '\0' ? error : NULL);
+}
+
+void doctor_sinks(struct doctor *d, struct db *db, const struct conf *conf)
 {
     SCOPED(web) *web = web_new();
 
     for (int i = 0; web != NULL && i < conf->sink_count; i++) {
-        const struct conf_sink *sink = &conf->sinks[i];
-        SCOPED(sink_request) probe = {0};
+        if (conf->sinks[i].wrong == NULL && conf->sinks[i].type == SINK_HTTP)
+            test_sink(d, db, web, &conf->sinks[i]);
+    }
+}
 
-        if (sink->wrong != NULL || sink->type != SINK_HTTP)
-            continue;
-        if (sink_request_init(&probe, sink, &(struct sink_message){.probe = true}) == ST_OK)
-            check_sink(d, web, sink, &probe);
-        else
-            doctor_report(d, DOCTOR_FAILED, sink->name, "out of memory");
+void doctor_failed_tests(struct doctor *d, struct db *db, const struct conf *conf)
+{
+    for (int i = 0; i < conf->sink_count; i++) {
+        const struct conf_sink *sink = &conf->sinks[i];
+        struct forward_proof proof;
+
+        if (forward_proof_load(db, sink, &proof) == ST_OK && proof.kind == PROOF_TEST_FAILED)
+            doctor_report(d, DOCTOR_NOTE, sink->name, "%s; %s", proof.text,
+                          ADVICE("repeat it with hookonce doctor --forwards",
+                                 "repeat it with Test connection"));
     }
 }
 

@@ -2,6 +2,7 @@
 import re
 
 import alert_case
+import health_case
 import hook
 from dashboard_case import Forms
 from receiver import Route
@@ -56,6 +57,75 @@ class Setup(alert_case.Case):
         self.do(404, deed="test-forward", sink="other")
         self.do(404, deed="test-forward")
 
+    def forward_to_route(self):
+        route = Route()
+        self.addCleanup(route.close)
+        self.configure("forward = %s/route" % route.url)
+        return route
+
+    def test_a_proxy_without_its_application_fails_the_test(self):
+        route = self.forward_to_route()
+        for status, badge in (502, "to do"), (503, "to do"), (504, "to do"), (521, "to do"), (500, "note"), (501, "OK"), (404, "OK"):
+            route.probe_answer = lambda request: status
+            shown, text = self.row("billing", self.press("Test connection"))
+            self.assertEqual((shown, "HTTP %d" % status in text), (badge, badge != "OK"))
+            self.assertRegex(self.hookonce("doctor", "--forwards", code=int(badge == "to do")).stdout,
+                             "%s +billing +%s" % ({"to do": "FAILED", "OK": "ok"}.get(badge, badge), text[:30]))
+
+    def test_a_forward_s_row_follows_its_tests_and_deliveries(self):
+        def assert_row(badge):
+            self.assertEqual(self.row("forward billing")[0], badge)
+            for command in "doctor", "status":
+                self.assertEqual(bool(re.search("connection test failed .* ago: HTTP 502", self.ok(command))), badge == "to do", command)
+
+        def test_with(status):
+            route.probe_answer = lambda request: status
+            self.press("Test connection")
+
+        route = self.forward_to_route()
+        test_with(502)
+        assert_row("to do")
+        test_with(404)
+        assert_row("waiting")
+        self.pay()
+        self.drain_queue()
+        self.db.sql("UPDATE outbox SET test = true")
+        assert_row("waiting")
+        self.pay()
+        assert_row("waiting")
+        self.drain_queue()
+        assert_row("OK")
+        test_with(502)
+        assert_row("to do")
+        self.pay()
+        self.drain_queue()
+        assert_row("OK")
+
+    def test_test_events_leave_the_endpoint_idle(self):
+        def overview():
+            texts = [text for text in self.page("").texts if text]
+            return [word for word in ("Idle", "Receiving") if word in texts], texts[texts.index("Events, 24 h") + 1:][:2]
+
+        for _ in range(2):
+            self.deliver(hook.event("selftest_1", "hookonce.selftest", {}))
+        self.assertEqual(overview(), (["Idle"], ["0", "0 duplicates suppressed"]))
+        self.pay()
+        self.db.sql("UPDATE webhook_inbox SET test = true")
+        self.assertEqual(overview(), (["Idle"], ["1", "0 duplicates suppressed"]))
+        self.pay()
+        self.assertEqual(overview(), (["Receiving"], ["2", "0 duplicates suppressed"]))
+
+    def test_a_read_only_database(self):
+        self.assertEqual(self.row("database"), ("OK", "connected"))
+        self.db.sql("ALTER DATABASE %s SET default_transaction_read_only = on" % self.db.name)
+        badge, text = self.row("database")
+        self.assertEqual((badge, "is read-only" in text), ("to do", True))
+
+    def test_the_checks_run_during_an_outage(self):
+        self.configure(database=health_case.NOWHERE)
+        checks = self.ask("setup?all=1").body.decode().partition("All checks")[2]
+        self.assertEqual(self.row("database", checks)[0], "to do")
+
     def test_the_test_events_do_not_speak_for_the_route(self):
         self.configure("forward = %s/route" % self.server.url)
         host = {"Host": self.server.url.removeprefix("http://"), "Origin": self.server.url}
@@ -69,6 +139,11 @@ class Setup(alert_case.Case):
         self.assertEqual(self.row("alerts"), ("note", "they have never run on this host"))
         self.tick()
         self.assertEqual(self.row("alerts")[0], "OK")
+        self.ok("alerts", "snooze", "events_dead", "--for", "1h")
+        self.assertEqual(self.row("alerts")[0], "OK")
+        self.ok("alerts", "snooze", "all", "--for", "1h")
+        self.assertEqual(self.row("alerts"), ("note", "they are all snoozed"))
+        self.assertRegex(self.ok("doctor"), "note +alerts .* all snoozed")
         self.alerts("command = exit 3")
         self.hookonce("alerts", "test", code=1)
         self.assertEqual(self.row("alerts"), ("note", "the last test of a channel has failed"))
