@@ -4,11 +4,11 @@
 
 -- name: forward_proof
 -- One row: the seconds since $forward delivered a real event, the seconds since its last test, and that test's error.
--- A delivery before a failed test does not count.
+-- A delivery before a failed test does not count, and neither does one to an earlier URL.
 SELECT (SELECT greatest(extract(epoch FROM now() - f.finished_at), 0)::bigint FROM hookonce_forwards AS f
          WHERE f.id > (SELECT max(id) - :forward_proof_reach FROM outbox)
            AND f.sink = $forward AND f.finished_at IS NOT NULL AND f.state = 'processed' AND NOT f.test
-           AND (s.test_error IS NULL OR f.finished_at > s.tested_at)
+           AND (s.test_error IS NULL OR f.finished_at > s.tested_at) AND f.finished_at >= coalesce(s.route_since, '-infinity')
          ORDER BY f.id DESC LIMIT 1),
        CASE WHEN s.tested_at IS NOT NULL THEN greatest(extract(epoch FROM now() - s.tested_at), 0)::bigint END,
        s.test_error

@@ -100,6 +100,10 @@ class Setup(alert_case.Case):
         self.pay()
         self.drain_queue()
         assert_row("OK")
+        test_with(404)
+        self.configure("forward = %s/other" % route.url)
+        self.drain_queue()
+        self.assertNotEqual(self.row("forward billing")[0], "OK")
 
     def test_test_events_leave_the_endpoint_idle(self):
         def overview():
