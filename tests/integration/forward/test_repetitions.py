@@ -24,7 +24,8 @@ class Repetitions(Forward):
 
     def wait(self, interval: str = "3 minutes") -> None:
         self.db.sql("UPDATE webhook_inbox SET received_at = received_at - interval '{0}', last_delivery_at = last_delivery_at - interval '{0}';"
-                    "UPDATE outbox SET published_at = published_at - interval '{0}'".format(interval))
+                    "UPDATE outbox SET published_at = published_at - interval '{0}', replayed_at = replayed_at - interval '{0}'"
+                    .format(interval))
 
     def sent_for_repetition(self, fields: dict[str, object] = PAYMENT, after: str = "3 minutes") -> int:
         self.wait(after)
@@ -70,6 +71,15 @@ class Repetitions(Forward):
         self.notify("accepted")
         self.cli("forward", "skip", "--forward", "przelewy24", "--yes")
         self.assertEqual(self.sent_for_repetition(), 0)
+
+    def test_a_skipped_repetition_is_not_sent_again(self) -> None:
+        self.deliver_first()
+        self.hold_retries()
+        self.app.answer = lambda request: 500
+        self.assertEqual(self.sent_for_repetition(), 1)
+        self.cli("forward", "skip", "--state", "retrying", "--yes")
+        self.wait()
+        self.assertEqual((self.dispatch(), self.db.one("SELECT state FROM hookonce_forwards")), ([], "processed"))
 
     def test_a_refund_is_not_sent_again(self) -> None:
         self.deliver_first(REFUND)
