@@ -238,7 +238,7 @@ function offer_to_program(string $path, string $body): ?string
 {
     $variables = ['PATH_INFO' => $path, 'HTTP_X_FORWARDED_FOR' => senders()] + cgi_variables($body);
     [$process, $input, $output] = start_program(find_program('hookonce.fcgi'), $variables);
-    $response = exchange($input, $output, $body);
+    $response = exchange($input, $output, '', $body);
     if ($response !== null) { // a program that hangs would make this wait
         release_program($process);
     }
@@ -261,7 +261,7 @@ function offer_by_http(string $endpoint, string $body): ?string
         $target .= "?$_SERVER[QUERY_STRING]";
     }
     $head = ["POST $target HTTP/1.0", "Host: $host$port", 'Content-Length: ' . strlen($body), ...offer_headers()];
-    return exchange($socket, $socket, implode("\r\n", $head) . "\r\n\r\n$body");
+    return exchange($socket, $socket, implode("\r\n", $head) . "\r\n\r\n", $body);
 }
 
 // Returns the provider's header lines, without those about its own connection or its way through a CDN.
@@ -278,8 +278,11 @@ function offer_headers(): array
 }
 
 // Writes a request to one stream, and reads the response from another or the same. Returns null after a timeout.
-function exchange($input, $output, string $request): ?string
+// The body is written in pieces, because a copy of a large one would exceed PHP's memory_limit.
+function exchange($input, $output, string $head, string $body): ?string
 {
+    $piece = $head;
+    $taken = 0; // bytes of the body
     $deadline = microtime(true) + WAIT_SECONDS;
     $response = '';
     stream_set_blocking($input, false);
@@ -288,16 +291,20 @@ function exchange($input, $output, string $request): ?string
         if (microtime(true) > $deadline) {
             return null;
         }
-        if ($request === '' && $input !== $output && is_resource($input)) {
+        if ($piece === '' && $taken < strlen($body)) {
+            $piece = substr($body, $taken, 65536);
+            $taken += strlen($piece);
+        }
+        if ($piece === '' && $input !== $output && is_resource($input)) {
             fclose($input); // a program may read to the end of its input
         }
         $readable = [$output];
-        $writable = $request === '' ? [] : [$input];
+        $writable = $piece === '' ? [] : [$input];
         $unused = null;
         @stream_select($readable, $writable, $unused, 0, 100000);
         if ($writable) { // writing fails if hookonce rejects the request without reading it
-            $written = @fwrite($input, $request);
-            $request = $written === false ? '' : substr($request, $written);
+            $written = @fwrite($input, $piece);
+            [$piece, $taken] = $written === false ? ['', strlen($body)] : [substr($piece, $written), $taken];
         }
         $response .= @stream_get_contents($output);
     }

@@ -14,7 +14,7 @@
 #include <sys/types.h>
 
 #define HTTP_BODY_SECONDS   10         /* time for a whole body */
-#define HTTP_DISCARD_MAX    (32 << 20) /* bytes read and discarded before a response */
+#define HTTP_BODY_MAX       (64 << 20) /* bytes: the highest max_body, and the web servers' limit */
 #define HTTP_RETRY_AFTER    10         /* seconds, in a 503 */
 #define HTTP_RESPONSE_MAX   (4 << 20)  /* bytes of a response */
 #define HTTP_LENGTH_UNKNOWN UINT64_MAX

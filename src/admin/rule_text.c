@@ -6,6 +6,7 @@
 
 #include "common/url.h"
 #include "conf/route_url.h"
+#include "http/http.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -113,6 +114,7 @@ static void write_nginx(const struct rule_parts *p, struct buf *out)
         "}\n"
         "location = /hookonce-front/%s {\n"
         "    internal;\n"
+        "    client_max_body_size %dm;\n"
         "    include fastcgi_params;\n"
         "    fastcgi_param SCRIPT_FILENAME $document_root/" RULE_FRONT_FILE ";\n"
         "    fastcgi_param HOOKONCE_SHOP %s;\n"
@@ -120,7 +122,7 @@ static void write_nginx(const struct rule_parts *p, struct buf *out)
         "    # Use the fastcgi_pass of the shop's location for PHP, and add its own params.\n"
         "    fastcgi_pass unix:/run/php/php-fpm.sock;\n"
         "}\n",
-        p->name, p->name, p->path, p->offer);
+        p->name, p->name, HTTP_BODY_MAX >> 20, p->path, p->offer);
 }
 
 const struct rule_server rule_servers[RULE_SERVERS] = {

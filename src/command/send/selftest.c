@@ -4,6 +4,7 @@
 #include "common/jsonbuild.h"
 #include "common/jsonobject.h"
 #include "conf/known_secrets.h"
+#include "http/http.h"
 #include "http/own_response.h"
 #include "probe.h"
 #include "provider/id_rules.h"
@@ -25,7 +26,7 @@ static const struct cmd_option options[] = {
     [PROVIDER] = {"provider", "NAME", "signature scheme for --secret (default: stripe)"},
     [ENDPOINT] = {"endpoint", "NAME", "endpoint whose secret to use (default: the URL's)"},
     [UNSIGNED_BYTES] = {"unsigned", "BYTES", "send only one unsigned request of this size",
-                        CMD_NUMBER, NULL, 0, 64L << 20},
+                        CMD_NUMBER, NULL, 0, HTTP_BODY_MAX},
     {0},
 };
 

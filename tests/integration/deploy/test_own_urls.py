@@ -181,7 +181,7 @@ class OwnUrls:
         login = self.start(self.set_up("--forward", "http://127.0.0.1:3000/webhooks/stripe"))
         self.assertPassed("/webhooks/stripe", "/webhooks/stripe/", "/webhooks/healthz", "/hookonce/anything")
         self.assertIn('200 {"outcome":"accepted"}', self.web.run("hookonce trigger --id evt_1 stripe invoice.paid"))
-        self.assertEqual(self.web.request("/webhooks/stripe", "-d", "x", "-H", "Content-Length: 26214401")[0], 413)
+        self.assertEqual(self.web.request("/webhooks/stripe", "-d", "x", "-H", "Content-Length: 67108865")[0], 413)
         self.assertIn("no_such_endpoint", self.web.request("/hookonce/webhooks/stripe", "-d", "{}")[1])  # no way around a rule for /webhooks
         self.check_dashboard(login)
         self.check_added_endpoints()

@@ -171,6 +171,19 @@ class Lighttpd(Server, cgi_site.Checks):
         self.host.run("hookonce setup --yes --fastcgi --config /etc/shop.conf --database shop --path /hookonce/shop --secret file:secret")
         self.check_is_cgi()
 
+    def test_the_body_limit_of_an_earlier_release_is_raised(self):
+        """It does not count as an edit either. The same limit stays if the administrator has chosen it."""
+        self.set_up(cgi=False)
+        former = ("sed -i 's/= 65536/= 25600/; s/64 MB, the highest value that max_body allows/25 MB, the maximum event size of GitHub and GitLab/' "
+                  + self.snippet)
+        for option in "--fastcgi", "--cgi":
+            self.host.run(former)
+            self.change_to(option)
+            self.host.run("grep -q 'max-request-size = 65536' " + self.snippet)
+        self.host.run("sed -i 's/= 65536/= 25600/' " + self.snippet)
+        self.change_to("--cgi")
+        self.host.run("grep -q 'max-request-size = 25600' " + self.snippet)
+
     def test_a_site_that_was_made_by_hand(self):
         """It has the shipped files, with a user in the cron file who does not exist."""
         self.host.run("cd /usr/local/share/doc/hookonce/httpd-conf; cp hookonce.cron /etc/cron.d/hookonce\n"

@@ -21,7 +21,7 @@ from servers import at_once, chunks, plain
 
 PATH = "/webhooks/stripe"
 MIB = 1 << 20
-LARGEST = 25 * MIB  # the servers' limit, which GitHub and GitLab need
+LARGEST = 64 * MIB  # the highest max_body, and so the servers' limit
 MULTI = "Grüße 世界 \U0001f680"  # two, three and four bytes a character
 PROCESSES = 8
 
@@ -40,6 +40,7 @@ secret = file:/etc/hookonce.billing.secret
 [endpoint push]
 path = /webhooks/github
 provider = github
+max_body = 64M
 secret = file:/etc/hookonce.billing.secret
 
 [endpoint teams]
@@ -303,7 +304,7 @@ class Deployed(Served):
 
     @hook.slow
     def test_largest(self):
-        """The longest event that GitHub sends comes through whole: its signature is looked at."""
+        """The longest body that max_body can allow comes through whole: its signature is looked at."""
         body = b"x" * LARGEST
         for chunked in (False, True):
             headers = [("X-Hub-Signature-256", "sha256=" + 64 * "0"), *([("Transfer-Encoding", "chunked")] if chunked else [])]

@@ -95,6 +95,17 @@ class Rules:
             self.web.run("rm shop/hookonce-front.php")
             self.assertEqual(self.notify("evt_no_front"), SHOP)
 
+    def test_the_front_passes_on_the_largest_body(self):
+        """hookonce gets all of it within PHP's usual memory_limit, and so can say that it exceeds the endpoint's max_body."""
+        rule = self.add_endpoint("pretty", PRETTY)
+        self.start_responder()
+        self.set_rule(rule)
+        self.web.run("head -c 64M /dev/zero >large")
+        status, text = self.web.request(PRETTY, "--data-binary", "@%s/large" % self.web.dir, "-H", "Content-Type: application/json", "-H", "Expect:",
+                                        "-H", "Hookonce-Test-Signature: 1")
+        self.assertEqual(status, 413)
+        self.assertIn("body_too_large", text)
+
     def test_a_renewed_token_is_reported(self):
         route, token = "/cart.php?a=1&secret=%s&b=2", "Kq7Lm2Xw9Rt4Vb8Nc3Hs1Fp5Gj0YaZd6"
         self.web.write("secret", token)

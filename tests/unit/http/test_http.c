@@ -221,7 +221,7 @@ static ssize_t overlong(void *io, void *to UNUSED, size_t len)
 {
     size_t *read = io;
 
-    if (*read >= 2 * (size_t)HTTP_DISCARD_MAX)
+    if (*read >= 2 * (size_t)HTTP_BODY_MAX)
         return 0;
     *read += len;
     return (ssize_t)len;
@@ -239,7 +239,7 @@ Test(http, drain_is_bounded)
     struct http_request request = {&read, length_5, overlong, true, NULL, NULL};
 
     http_discard(&request);
-    cr_expect_eq(read, (size_t)HTTP_DISCARD_MAX, "%zu bytes", read);
+    cr_expect_eq(read, (size_t)HTTP_BODY_MAX, "%zu bytes", read);
 }
 
 /* Guards that what is left is read to its end, and not where nothing says where it is. */
