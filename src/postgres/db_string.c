@@ -237,17 +237,22 @@ static bool is_ignored(struct span name)
     return strstr(ignored_parameters, word) != NULL;
 }
 
-/* Returns libpq's word for another program's sslmode. */
-static struct span sslmode(struct span value)
+/* Changes another program's sslmode to libpq's word. Returns false if the parameter is left out:
+ * true and false name no mode, so they must not replace one that is written. */
+static bool take_sslmode(struct db_string *out, struct span *value)
 {
-    static const char *const others[][2] = {
-        {"true", "require"}, {"1", "require"}, {"no-verify", "require"}, {"false", "prefer"}};
+    static const char *const others[][2] = {{"no-verify", "require"}, {"false", "prefer"}};
+    const bool is_true = equals(*value, "true") || equals(*value, "1");
 
+    out->wants_tls |= is_true;
+    if (is_true || (equals(*value, "false") && out->has_sslmode))
+        return false;
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-        if (equals(value, others[i][0]))
-            return (struct span){others[i][1], strlen(others[i][1])};
+        if (equals(*value, others[i][0]))
+            *value = (struct span){others[i][1], strlen(others[i][1])};
     }
-    return value;
+    out->has_sslmode = true;
+    return true;
 }
 
 /* Appends a parameter under libpq's name, or leaves the parameter out. between: the separator
@@ -265,8 +270,8 @@ static bool take_pair(struct db_string *out, const PQconninfoOption *options, st
         return take_path(out, pair.value);
     if (!libpq_knows(options, name))
         return is_ignored(name) || reject_unknown(out, text, name);
-    if (equals(name, "sslmode"))
-        pair.value = sslmode(pair.value);
+    if (equals(name, "sslmode") && !take_sslmode(out, &pair.value))
+        return true;
     buf_format(&out->conninfo, "%s%.*s=%.*s", between, (int)name.len, name.at, (int)pair.value.len,
                pair.value.at);
     return true;

@@ -17,6 +17,8 @@ struct db_string {
     struct db_hosts hosts;
     char path[DB_PATH_MAX]; /* the search_path of a parameter that names several schemas, or "" */
     char schema[64];        /* the schema of a parameter that names a single one, or "" */
+    bool has_sslmode;       /* conninfo has one */
+    bool wants_tls;         /* ssl=true, which conninfo does not have: see db_trust.h */
     char why[DB_WHY_MAX];   /* what is wrong, and what to do */
 };
 

@@ -38,10 +38,16 @@ static bool option_is(const PQconninfoOption *options, const char *keyword, cons
     return strcmp(value != NULL ? value : "", wanted) == 0;
 }
 
-static bool verifies(const PQconninfoOption *options, bool is_public)
+static bool allows_clear_text(const PQconninfoOption *options)
+{
+    return option_is(options, "sslmode", NO_SSLMODE) || option_is(options, "sslmode", "disable") ||
+           option_is(options, "sslmode", "allow") || option_is(options, "sslmode", "prefer");
+}
+
+static bool verifies(const PQconninfoOption *options, bool is_public, bool needs_tls)
 {
     if (option_is(options, "sslrootcert", "system"))
-        return !option_is(options, "sslmode", "disable");
+        return needs_tls || !option_is(options, "sslmode", "disable");
     return option_is(options, "sslmode", "verify-full") ||
            (is_public && option_is(options, "sslmode", NO_SSLMODE));
 }
@@ -52,16 +58,17 @@ static bool wants_system_cas(const PQconninfoOption *options, const char *ca_fil
            (option_is(options, "sslrootcert", "") && access(ca_file, F_OK) != 0);
 }
 
-bool db_trust_choose(const struct pq *pq, const char *conninfo, bool is_public,
+bool db_trust_choose(const struct pq *pq, const struct db_string *string, bool is_public,
                      struct db_trust *trust)
 {
-    PQconninfoOption *options = effective_options(pq, conninfo);
+    PQconninfoOption *options = effective_options(pq, string->conninfo.data);
+    const bool needs_tls = string->wants_tls && !string->has_sslmode;
     char *ca_file = trust->files.path[DB_FILE_CA];
 
     if (options == NULL)
         return false;
     db_files_find(options, &trust->files);
-    if (verifies(options, is_public)) {
+    if (verifies(options, is_public, needs_tls)) {
         const char *bundle = wants_system_cas(options, ca_file) ? ca_bundle() : NULL;
 
         trust->sslmode = "verify-full";
@@ -69,6 +76,8 @@ bool db_trust_choose(const struct pq *pq, const char *conninfo, bool is_public,
             snprintf(ca_file, PATH_MAX, "%s", bundle);
     } else {
         trust->lacks_sslmode = option_is(options, "sslmode", NO_SSLMODE);
+        if (needs_tls && allows_clear_text(options))
+            trust->sslmode = "require";
     }
     pq->PQconninfoFree(options);
     return true;

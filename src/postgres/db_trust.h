@@ -5,6 +5,7 @@
 #define HOOKONCE_DB_TRUST_H
 
 #include "db_files.h"
+#include "db_string.h"
 #include "pq.h"
 #include <stdbool.h>
 
@@ -18,8 +19,9 @@ struct db_trust {
 /* Chooses verify-full for sslrootcert=system, and if the server is_public and neither the
  * connection string, PGSSLMODE nor a service file has an sslmode. verify-full gets the system's CAs
  * if the user has no CA file. No weaker mode gets them: it would accept anybody's certificate.
+ * ssl=true only raises a weaker mode to require, unless the string itself has an sslmode.
  * trust must be zeroed. Returns false without memory. */
-bool db_trust_choose(const struct pq *pq, const char *conninfo, bool is_public,
+bool db_trust_choose(const struct pq *pq, const struct db_string *string, bool is_public,
                      struct db_trust *trust) MUST_CHECK;
 
 #endif

@@ -99,6 +99,22 @@ class PublicAddress(hook.Case):
         self.connect("service=chosen", PGSERVICEFILE=str(services))
         self.assertUnverified("service=plain", PGSERVICEFILE=str(services))
 
+    def test_ssl_true_weakens_nothing(self):
+        for place in "host=db.test ssl=true", "host=db.test ssl=1", "host=db.test sslmode=verify-full ssl=true":
+            self.assertUnverified(place, "certificate verify failed")
+            self.connect("%s sslrootcert=%s" % (place, self.ca.path))
+        self.assertUnverified("host=10.1.2.3 ssl=true", "certificate verify failed", PGSSLMODE="verify-full")
+        self.assertUnverified("host=db.test ssl=true sslrootcert=system", "certificate verify failed", PGSSLMODE="disable")
+        for place in "host=inside.test ssl=true", "host=db.test sslmode=require ssl=true":
+            self.connect(place)
+
+    def test_ssl_true_requires_tls(self):
+        self.addCleanup(self.set_tls, "on")
+        self.set_tls("off")
+        for env in {}, {"PGSSLMODE": "disable"}, {"PGSSLMODE": "prefer"}:
+            self.assertUnverified("host=inside.test ssl=true", "server does not support SSL", **env)
+        self.connect("host=db.test sslmode=prefer ssl=true")
+
     def test_each_failure_names_its_remedy(self):
         trusted = " sslrootcert=%s" % self.ca.path
         self.assertUnverified("host=alias.test" + trusted, "connect by a name that the certificate has; or add sslmode=prefer")

@@ -574,13 +574,17 @@ class DailyBackup(unittest.TestCase):
         self.hide_local_server()
         self.use_database("postgres://keeper:p%40ss%20word@203.0.113.5:6543/billing")
         self.assertIn("certificate verify failed", self.backup("enable", code=None))
-        for place, variable in ("203.0.113.5:6543/billing?sslrootcert=/etc/db.crt", "PGSSLMODE=verify-full"), ("localhost/billing", "PGHOSTADDR=127.0.0.1"):
+        for place, variable in (("203.0.113.5:6543/billing?sslrootcert=/etc/db.crt", "PGSSLMODE=verify-full"), ("localhost/billing", "PGHOSTADDR=127.0.0.1"),
+                                ("203.0.113.5:6543/billing?sslrootcert=/etc/db.crt&ssl=true", "PGSSLMODE=verify-full"),
+                                ("localhost/billing?ssl=true", "PGSSLMODE=require PGHOSTADDR=127.0.0.1")):
             self.use_database("postgres://keeper:p%40ss%20word@" + place)
             self.host.run("hookonce backup disable; rm -rf " + DUMPS)
             release = self.lock_held_table("postgres://keeper:p%40ss%20word@localhost/billing")
             run = self.start("enable")
             self.await_pg_dump("hookonce")
-            self.assertIn(variable, self.host.run("grep -az '^PG\\(SSLMODE\\|HOSTADDR\\)' /proc/$(pgrep -f '^[^ ]*/pg_dump --format')/environ"))
+            environment = self.host.run("grep -az '^PG\\(SSLMODE\\|HOSTADDR\\)' /proc/$(pgrep -f '^[^ ]*/pg_dump --format')/environ")
+            for setting in variable.split():
+                self.assertIn(setting, environment)
             release()
             self.assertEqual(run.wait(), 0)
 

@@ -38,7 +38,10 @@ Test(db_string, taken)
         {"POSTGRES_URL: 'postgres://u:p@h/x'", "postgresql://u:p@h/x", ""},
         /* other drivers' schemes */
         {"jdbc:postgresql://h:5432/x?user=u&password=p%26&ssl=true",
-         "postgresql://h:5432/x?user=u&password=p%26&sslmode=require", ""},
+         "postgresql://h:5432/x?user=u&password=p%26", ""},
+        {"postgresql://h/x?sslmode=verify-full&ssl=false", "postgresql://h/x?sslmode=verify-full",
+         ""},
+        {"postgresql://h/x?ssl=false", "postgresql://h/x?sslmode=prefer", ""},
         {"postgresql+psycopg2://u:p@h/x", "postgresql://u:p@h/x", ""},
         {"postgis://u:p@h/x", "postgresql://u:p@h/x", ""},
         /* parameters that concern another program alone, at each place */
