@@ -8,8 +8,7 @@
 
 #include "inbox/receipt.h"
 
-/* Limits for db_transaction: 4 s a statement, well below a web server's timeouts (mod_fcgid kills a
- * process 8 seconds after SIGTERM). */
+/* Limits for db_transaction: only the caller's deadline limits a statement. */
 extern const struct db_limits inbox_limits;
 
 /* Commits the receipt and its effect in one transaction. If the effect fails, nothing is committed.

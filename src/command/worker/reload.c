@@ -108,7 +108,7 @@ static const char *find_obstacle(const struct job *job, const struct reload_sour
 /* Opens r->next_db for the job as s->next changes it. Returns why that failed, or NULL. */
 static const char *try_login(struct reload *r, struct reload_source *s, const struct job *changed)
 {
-    static const struct db_limits limits = {.statement_ms = LOGIN_MS, .lock_ms = LOGIN_MS};
+    static const struct db_limits limits = {.lock_ms = LOGIN_MS};
     struct db *db = job_session(changed);
     struct db_rows *rows = NULL;
     enum status status;
