@@ -8,6 +8,7 @@
 #include "common/compiler.h"
 #include <limits.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #define DB_PLACE_MAX 256
 
@@ -21,6 +22,11 @@ struct db_place {
 bool db_place_read(const char *conninfo, struct db_place *place) MUST_CHECK;
 /* Appends a connection string that leads to the place. */
 void db_place_write(const struct db_place *place, struct buf *out);
+
+/* Computes a digest of all that chooses the inbox in a connection string: the place, the address,
+ * the service, the options and the schema. Returns false as db_place_read does, but not for a long
+ * part. */
+bool db_place_digest(const char *conninfo, uint64_t *digest) MUST_CHECK;
 
 struct db_place_file {
     const char *keyword; /* a literal, such as "sslrootcert" */

@@ -1,7 +1,8 @@
 /* spool_site.h: keeps the files of sites apart that may share a spool. A file carries the name of
  * its site in HOOKONCE_SITES. Where a variable gives one configuration file several databases, a
- * file in the default directory names its database instead. Every file in a default directory has
- * some name, because one without is from another site, whose key spool names that directory. */
+ * file in the default directory names its database and schema instead. Every file in a default
+ * directory has some name, because one without is from another site, whose key spool names that
+ * directory. */
 #ifndef HOOKONCE_SPOOL_SITE_H
 #define HOOKONCE_SPOOL_SITE_H
 

@@ -1,5 +1,6 @@
 #include "postgres/db_place.h"
 
+#include "common/digest.h"
 #include "db_files.h"
 #include "db_string.h"
 
@@ -67,6 +68,41 @@ void db_place_write(const struct db_place *place, struct buf *out)
             buf_format(out, "%s%c", strchr("'\\", *value) != NULL ? "\\" : "", *value);
         buf_text(out, "'");
     }
+}
+
+static void describe_inbox(const struct pq *pq, const struct db_string *string, struct buf *out)
+{
+    static const char *const keywords[] = {"host", "hostaddr", "port",   "dbname",
+                                           "user", "service",  "options"};
+    PQconninfoOption *options = pq->PQconninfoParse(string->conninfo.data, NULL);
+
+    buf_format(out, "%s\n%s\n", string->schema, string->path);
+    if (options == NULL) { /* a database's name alone */
+        buf_text(out, string->conninfo.data);
+        return;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(keywords); i++) {
+        const char *value = pq_option(options, keywords[i]);
+
+        buf_format(out, "%s\n", value != NULL ? value : "");
+    }
+    pq->PQconninfoFree(options);
+}
+
+bool db_place_digest(const char *conninfo, uint64_t *digest)
+{
+    const char *why;
+    const struct pq *pq = pq_load(&why);
+    SCOPED(db_string) string = {0};
+    SCOPED(buf) text = SECRET_BUF(SIZE_MAX - 1);
+
+    if (pq == NULL || !db_string_read(pq, conninfo, &string))
+        return false;
+    describe_inbox(pq, &string, &text);
+    if (buf_failed(&text))
+        return false;
+    *digest = digest_quick(text.data);
+    return true;
 }
 
 static bool find_file(const PQconninfoOption *options, bool (*matches)(const char *path),

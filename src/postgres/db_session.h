@@ -81,6 +81,7 @@ struct db {
     struct wake_sender wake;
     struct plans plans;
     enum read_only_check read_only_check;
+    bool discards_writes;    /* see db_discard_writes */
     bool obeys_read_only;    /* see db_obey_read_only */
     bool serves_one_request; /* see db_serve_one_request */
 

@@ -15,6 +15,18 @@
 /* The password and the TLS settings are left out: correcting them often ends an outage. */
 static const char *database_name(const struct conf *conf, char room[SPOOL_SITE_MAX])
 {
+    uint64_t digest;
+
+    if (!db_place_digest(conf->database, &digest))
+        return DATABASE;
+    snprintf(room, SPOOL_SITE_MAX, DATABASE "%016" PRIx64, digest);
+    return room;
+}
+
+/* Returns the name that release 2.0.0 gave its files, which lacks the schema. No site's current
+ * name equals it, because that is the digest of more lines. */
+static const char *former_name(const struct conf *conf, char room[SPOOL_SITE_MAX])
+{
     char text[sizeof(struct db_place) + 4];
     struct db_place place;
 
@@ -43,5 +55,6 @@ bool spool_site_owns(const struct conf *conf, const char *name)
         return true;
     if (strncmp(name, DATABASE, strlen(DATABASE)) != 0)
         return site_file_belongs_to(conf->source, name);
-    return !conf_spool_may_be_shared(conf) || strcmp(name, database_name(conf, room)) == 0;
+    return !conf_spool_may_be_shared(conf) || strcmp(name, database_name(conf, room)) == 0 ||
+           strcmp(name, former_name(conf, room)) == 0;
 }

@@ -86,6 +86,17 @@ class DefaultSpool(Case):
         self.drain_queue(DB=self.db.url)
         self.assertEqual(self.effects(), ["ours", "theirs"])
 
+    def test_sites_that_differ_only_in_their_schema(self):
+        sites = {"public": "", "a": " schema=a", "b": " currentSchema=b", "c": " options=-csearch_path=c", "d": " schema=d,public"}
+        self.write_conf(section("github"), database="env:DB")
+        for schema, parameter in sites.items():
+            self.db.sql("CREATE SCHEMA IF NOT EXISTS " + schema)
+            self.hookonce("migrate", "--second", "--database", "%s options=-csearch_path=%s" % (self.db.url, schema))
+            self.send(push(schema, DB=self.db.url + parameter + " target_session_attrs=standby"))
+        for schema, parameter in sites.items():
+            self.drain_queue(DB=self.db.url + parameter)
+            self.assertEqual(self.db.sql("SELECT event_id FROM %s.webhook_inbox" % schema), [(schema,)])
+
 
 class Order(Case):
     @contextlib.contextmanager
