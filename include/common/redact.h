@@ -7,6 +7,7 @@
 
 #include "common/buf.h"
 
+#define REDACT_MASK     "***"
 #define REDACT_TEXT_MAX 2048 /* bytes of a text that are read */
 
 struct redactor {
@@ -38,5 +39,9 @@ void redactor_add_headers(struct redactor *r, const char *lines);
  * start of a secret, and is left out. What is cut in either way ends in TEXT_CUT, for which room
  * must suffice. Writes "" if the redactor has run out of memory. */
 void redact(const struct redactor *r, const char *text, bool cut, char *out, size_t room);
+
+/* Writes a URL as it may be printed, and returns out. Masks its login, its query, each segment of
+ * its path that redactor_add_url would add, and the secrets that known has. known may be NULL. */
+const char *redact_url(const struct redactor *known, const char *url, char out[REDACT_TEXT_MAX]);
 
 #endif

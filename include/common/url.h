@@ -29,6 +29,8 @@ struct url url_split_pasted(const char *text) MUST_CHECK;
 bool url_has_scheme(const char *text) MUST_CHECK;
 /* Returns where the password begins in a pasted URL; NULL if there is none, or no scheme. */
 const char *url_password(const char *text) MUST_CHECK;
+/* A port that is not a number may be the start of a password that contains a slash. */
+bool url_has_valid_port(const struct url *url) MUST_CHECK;
 /* Returns ":443" for https, and otherwise ":80". */
 const char *url_default_port(const struct url *url) MUST_CHECK;
 

@@ -11,6 +11,15 @@ void known_secrets_add_list(struct redactor *r, const struct secrets *secrets);
  * files. conf may be NULL. */
 void known_secrets_add_conf(struct redactor *r, const struct conf *conf);
 
+/* Adds only the secrets with which a sink's requests are verified or signed. */
+void known_secrets_add_signing(struct redactor *r, const struct conf_sink *sink);
+/* Adds those of all endpoints and sinks, but not their URLs and headers, whose ordinary words would
+ * be masked in another URL. */
+void known_secrets_add_keys(struct redactor *r, const struct conf *conf);
+/* As redact_url, with those secrets. conf may be NULL. */
+const char *known_secrets_redact_url(const struct conf *conf, const char *url,
+                                     char out[REDACT_TEXT_MAX]);
+
 /* Keeps the result of known_secrets_add_conf for a second, because a busy dispatcher would
  * otherwise read every secret file for each response. Starts zeroed;
  * redactor_release(&cache->secrets) must follow. */

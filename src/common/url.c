@@ -66,3 +66,8 @@ const char *url_join(const char *base, const char *path, char out[URL_JOINED_MAX
     snprintf(out, URL_JOINED_MAX, "%.*s%s", (int)len, base, path);
     return out;
 }
+
+bool url_has_valid_port(const struct url *url)
+{
+    return url->port + strspn(url->port, ":0123456789") == url->path;
+}

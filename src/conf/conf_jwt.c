@@ -82,9 +82,18 @@ static const char *set_public_keys(struct conf_target *t, const char *value)
     return conf_set_text(t, &jwt->source, value);
 }
 
+/* A preset's URL is public. */
 static void show_public_keys(const struct conf_target *t, struct buf *out)
 {
-    buf_text(out, t->endpoint->own.jwt.source == NULL ? "" : t->endpoint->own.jwt.source);
+    const char *source = t->endpoint->own.jwt.source;
+    const struct preset *preset = t->endpoint->preset;
+
+    if (source == NULL)
+        return;
+    if (preset != NULL && strstr(preset->keys, source) != NULL)
+        buf_text(out, source);
+    else
+        conf_show_masked(t, source, out);
 }
 
 static const char *check_packages(const char *value)

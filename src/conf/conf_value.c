@@ -337,6 +337,8 @@ const char *conf_set(const struct conf_key *key, struct conf_target *t, const ch
 
     if (wrong != NULL)
         return wrong;
+    if (conf_is_url(value) && strstr(value, REDACT_MASK) != NULL)
+        return "is masked: replace " REDACT_MASK " with that part of the real URL";
     switch (key->type) {
     case CONF_SWITCH:
         return parse_switch(value, at) ? NULL : key->wrong;
@@ -371,8 +373,16 @@ const char *conf_word_of(const struct conf_word *words, int value)
     return words->word == NULL ? "" : words->word;
 }
 
+void conf_show_masked(const struct conf_target *t, const char *text, struct buf *out)
+{
+    char shown[REDACT_TEXT_MAX];
+
+    buf_text(out, conf_is_url(text) ? redact_url(t->secrets, text, shown) : text);
+}
+
 /* Appends a string, in quotes if it would otherwise be parsed differently. */
-static void show_text(const struct conf_key *key, const char *text, struct buf *out)
+static void show_text(const struct conf_key *key, const struct conf_target *t, const char *text,
+                      struct buf *out)
 {
     const char *mark = "";
 
@@ -381,7 +391,9 @@ static void show_text(const struct conf_key *key, const char *text, struct buf *
     if (!key->raw &&
         (conf_quote_len(text) > 0 || strstr(text, " #") != NULL || strstr(text, " ;") != NULL))
         mark = strchr(text, '"') == NULL ? "\"" : "'";
-    buf_format(out, "%s%s%s", mark, text, mark);
+    buf_text(out, mark);
+    conf_show_masked(t, text, out);
+    buf_text(out, mark);
 }
 
 void conf_time_text_with(int64_t seconds, const char *minute, struct buf *out)
@@ -436,7 +448,7 @@ void conf_show(const struct conf_key *key, const struct conf_target *t, struct b
         buf_text(out, conf_word_of(key->words, *(const int *)at));
         break;
     case CONF_TEXT:
-        show_text(key, *(const char *const *)at, out);
+        show_text(key, t, *(const char *const *)at, out);
         break;
     case CONF_SECRETS:
         show_secrets(at, conf_key_name_in(key, t->endpoint != NULL ? CONF_ENDPOINT : key->section),

@@ -100,6 +100,42 @@ static void add_database(struct redactor *r, const char *conninfo)
     redactor_add(r, password.data);
 }
 
+static void add_application(struct redactor *r, const struct conf *conf)
+{
+    known_secrets_add_list(r, &conf->application_secrets);
+    if (conf->application_secrets.count == 0)
+        add_unloaded(r, &conf->written_application);
+}
+
+void known_secrets_add_signing(struct redactor *r, const struct conf_sink *sink)
+{
+    known_secrets_add_list(r, &sink->policy.secrets);
+    if (sink->policy.secrets.count == 0)
+        add_unloaded(r, &sink->written);
+    if (sink->forwarded != NULL)
+        add_endpoint(r, sink->forwarded);
+}
+
+void known_secrets_add_keys(struct redactor *r, const struct conf *conf)
+{
+    for (int i = 0; i < conf->count; i++)
+        add_endpoint(r, &conf->endpoints[i]);
+    for (int i = 0; i < conf->sink_count; i++)
+        known_secrets_add_signing(r, &conf->sinks[i]);
+    add_application(r, conf);
+}
+
+const char *known_secrets_redact_url(const struct conf *conf, const char *url,
+                                     char out[REDACT_TEXT_MAX])
+{
+    SCOPED(redactor) secrets = {0};
+
+    redactor_init(&secrets);
+    if (conf != NULL)
+        known_secrets_add_keys(&secrets, conf);
+    return redact_url(&secrets, url, out);
+}
+
 void known_secrets_add_conf(struct redactor *r, const struct conf *conf)
 {
     if (conf == NULL)
@@ -108,9 +144,7 @@ void known_secrets_add_conf(struct redactor *r, const struct conf *conf)
         add_endpoint(r, &conf->endpoints[i]);
     for (int i = 0; i < conf->sink_count; i++)
         add_own(r, &conf->sinks[i]);
-    known_secrets_add_list(r, &conf->application_secrets);
-    if (conf->application_secrets.count == 0)
-        add_unloaded(r, &conf->written_application);
+    add_application(r, conf);
     if (conf->database != NULL)
         add_database(r, conf->database);
 }

@@ -11,6 +11,7 @@
 #include "common/jsonobject.h"
 #include "common/text.h"
 #include "common/url.h"
+#include "conf/known_secrets.h"
 #include "conf/sink_advice.h"
 #include "conf/tenant.h"
 #include "inbox/receipt.h"
@@ -256,13 +257,16 @@ static void note_missing_base_url(struct doctor *d, const struct conf *conf,
 {
     const char *path = conf_url_path(conf, url);
     const struct url parts = url_split(url);
+    char base[URL_JOINED_MAX], shown[REDACT_TEXT_MAX];
 
-    if (conf->base_url == NULL && conf_has_path(e) && e->rule == RULE_NONE && path != NULL)
-        doctor_report(
-            d, DOCTOR_NOTE, "base_url",
-            "no alert will tell you if this URL stops working: add base_url = %.*s%.*s at "
-            "the top of the configuration, and run this check again",
-            (int)(parts.login - url), url, (int)(path - parts.host), parts.host);
+    if (conf->base_url != NULL || !conf_has_path(e) || e->rule != RULE_NONE || path == NULL)
+        return;
+    snprintf(base, sizeof(base), "%.*s%.*s", (int)(parts.login - url), url,
+             (int)(path - parts.host), parts.host);
+    doctor_report(d, DOCTOR_NOTE, "base_url",
+                  "no alert will tell you if this URL stops working: add base_url = %s at the top "
+                  "of the configuration, and run this check again",
+                  known_secrets_redact_url(conf, base, shown));
 }
 
 static void check_endpoint_url(struct doctor *d, const struct conf *conf, const char *url)

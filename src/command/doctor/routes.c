@@ -5,6 +5,7 @@
 #include "cli/installed.h"
 #include "common/audience.h"
 #include "common/url.h"
+#include "conf/known_secrets.h"
 #include "conf/route_url.h"
 
 #include <stdio.h>
@@ -24,12 +25,12 @@ struct survey {
 static void list_add(char list[LIST_MAX], const char *url, int code)
 {
     size_t len = strlen(list);
-    char suffix[16] = "";
+    char suffix[16] = "", shown[REDACT_TEXT_MAX];
 
     if (code != 0)
         snprintf(suffix, sizeof(suffix), " (%d)", code);
-    if (snprintf(list + len, LIST_MAX - len, "%s%s%s", len > 0 ? ", " : "", url, suffix) >=
-        (int)(LIST_MAX - len))
+    if (snprintf(list + len, LIST_MAX - len, "%s%s%s", len > 0 ? ", " : "",
+                 redact_url(NULL, url, shown), suffix) >= (int)(LIST_MAX - len))
         memcpy(list + LIST_MAX - sizeof("..."), "...", sizeof("..."));
 }
 
@@ -58,7 +59,7 @@ static bool is_forward(const struct conf *conf, const struct vhost *host, const 
 static void check_route(struct doctor *d, const struct conf *conf, const struct vhosts *hosts,
                         const char *path, bool exact)
 {
-    char guide[CONF_PATH_MAX];
+    char guide[CONF_PATH_MAX], shown[REDACT_TEXT_MAX];
     struct survey survey = {0};
 
     for (size_t i = 0; i < hosts->count; i++) {
@@ -72,10 +73,10 @@ static void check_route(struct doctor *d, const struct conf *conf, const struct 
                       survey.others[0] != '\0' ? "; not at " : "", survey.others);
     else if (survey.others[0] == '\0' && survey.forward != NULL)
         doctor_report(d, DOCTOR_NOTE, "route", "%s is not checked: at %s it is a forward's route",
-                      path, survey.forward);
+                      path, redact_url(NULL, survey.forward, shown));
     else if (survey.others[0] == '\0')
         doctor_report(d, DOCTOR_NOTE, "route", "%s is not checked: %s does not respond", path,
-                      hosts->of[0].url);
+                      redact_url(NULL, hosts->of[0].url, shown));
     else if (survey.has_password)
         doctor_report(d, DOCTOR_NOTE, "route",
                       "%s does not reach hookonce at %s. 401 asks for a password: unless the "
@@ -114,15 +115,16 @@ static bool report_wrong_path(struct doctor *d, const struct conf *conf, const s
 {
     const int len = length_before_path(conf);
     const bool has_prefix = strlen(route_url_path(conf->base_url)) > 1;
-    char url[URL_JOINED_MAX];
+    char joined[URL_JOINED_MAX], url[REDACT_TEXT_MAX], right[REDACT_TEXT_MAX];
     int code;
 
-    url_join(conf->base_url, path, url);
+    known_secrets_redact_url(conf, url_join(conf->base_url, path, joined), url);
+    joined[len] = '\0';
     if (len > 0)
-        doctor_report(d, DOCTOR_FAILED, "route",
-                      "%s gets 404, because base_url includes an endpoint's path: write base_url = "
-                      "%.*s",
-                      url, len, conf->base_url);
+        doctor_report(
+            d, DOCTOR_FAILED, "route",
+            "%s gets 404, because base_url includes an endpoint's path: write base_url = %s", url,
+            known_secrets_redact_url(conf, joined, right));
     else if (vhost_passes(base, path, &code))
         doctor_report(d, has_prefix ? DOCTOR_FAILED : DOCTOR_NOTE, "route",
                       "%s reaches hookonce, which has no endpoint there: check that base_url ends "

@@ -250,7 +250,7 @@ static enum status run_tests(struct trial *t, bool json)
         began = clock_ms();
         passed = run_test(t, &tests[i]);
         if (count == 0 && t->code == 0)
-            return cmd_fail(ST_REFUSED, "%s: %s", t->url, t->got);
+            return signer_fail_at(t->policy, t->url, ST_REFUSED, t->got);
         if (tests[i].how == GET && t->foreign != NULL && t->may_be_route)
             continue;
         failed += !passed;
@@ -316,7 +316,7 @@ static enum status require_hookonce(struct trial *t, const struct signer *signer
     const enum status error = own_response_error(&response);
 
     if (status != ST_OK)
-        return cmd_fail(ST_REFUSED, "%s: %s", t->url, response.error);
+        return signer_fail_at(t->policy, t->url, ST_REFUSED, response.error);
     if (foreign == NULL)
         return scheme_can_sign(t->policy) ? ST_OK : end_unsigned(error, began, json);
     snprintf(t->got, sizeof(t->got), "%d, but not from hookonce", response.code);

@@ -82,5 +82,8 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
  * is still sent unchanged, because the signature covers its exact bytes. Without must_be_json, only
  * a text that begins like JSON is checked as such. */
 void signer_warn_malformed(const char *path, const char *text, size_t len, bool must_be_json);
+/* Reports why a request to a URL has failed, without the URL's secrets. Returns status. */
+enum status signer_fail_at(const struct scheme_policy *policy, const char *url, enum status status,
+                           const char *reason);
 
 #endif

@@ -1,6 +1,7 @@
 #include "provider/called_url.h"
 
 #include "common/clock.h"
+#include "common/redact.h"
 #include "common/text.h"
 #include "provider/event/sensitive.h"
 
@@ -42,11 +43,11 @@ static bool matches(struct scheme_policy policy, const char *url,
 /* Leaves out the query, which may hold a secret. */
 static void describe(const struct scheme_policy *policy, char *url, struct scheme_facts *facts)
 {
-    char shown[SHOWN_MAX + 1] = "the URL that was called";
+    char shown[SHOWN_MAX + 1] = "the URL that was called", masked[REDACT_TEXT_MAX];
 
     url[strcspn(url, "?")] = '\0';
     if (!sensitive_text(policy, url, strlen(url)))
-        text_clean(shown, sizeof(shown), url, SHOWN_MAX, 0);
+        text_clean(shown, sizeof(shown), redact_url(NULL, url, masked), SHOWN_MAX, 0);
     snprintf(facts->detail, sizeof(facts->detail),
              "the endpoint's url is wrong: the provider signs %s", shown);
     facts->other_url = true;

@@ -77,6 +77,13 @@ class Again(hook.Case):
         self.assertRegex(said, "(?s)Next steps:\n1. .*At GitHub: .*If GitHub already calls your route.*exactly-once")
         self.assertNotRegex(said, "exists|plugin")
 
+    def test_a_token_in_the_url_is_not_printed(self):
+        url = "http://127.0.0.1:1/bot/hunter2hunter2"
+        command = self.choices("--secret", "env:S", "--forward", url)[1]
+        self.assertNotIn("hunter2", command)
+        self.paste(command, FORWARD_URL=url)
+        self.assertEqual(self.endpoints()["/webhooks/stripe-2"], (OTHER, url))
+
     def test_a_login_in_the_url_is_not_printed(self):
         url = "http://me:hunter2@127.0.0.1:1/"
         self.paste(self.choices("--secret", "env:S", "--forward", url)[1], FORWARD_URL=url)

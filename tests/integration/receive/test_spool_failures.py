@@ -39,7 +39,7 @@ class Database(Failing):
         for failure in "RAISE SQLSTATE '53100'", *FAILURES:
             with self.subTest(failure):
                 self.on_insert(failure)
-                self.assertRegex(self.drain().stderr, r"cannot replay: \S+ \w")
+                self.assertRegex(self.drain().stderr, r"cannot replay: \S{5} ")
                 self.assertKept(files)
         self.repair()
         self.send(push("g4"))
