@@ -68,7 +68,7 @@ class FallbackIds(scheme_case.Shape):
         body = json.loads(re.sub(r'(?i)(id": )(\d)', r"\g<1>%d\2" % int(tag, 16), json.dumps(body).replace("{tag}", tag)))
         for event in self.events_in(name, body):
             event["tag"] = tag
-            for path in set(values(name, "retry_changes").split()) - {"signature"}:
+            for path in set(values(name, "retry_changes").split()) - {"signature", values(name, "recipient").removeprefix("body:")}:
                 for holder in holders(event, parts(path), create=True):
                     holder[parts(path)[-1]] = "attempt %d" % attempt
         body = json.dumps(body).encode()
