@@ -276,6 +276,15 @@ class Csv(Customers):
         self.assertEqual({row["event_id"]: row["amount"] for row in self.rows()},
                          {"refunded": "", "refund": "15.00", "captured": "7.00", "received": "7.00", "midtrans": ""})
 
+    def test_shopifys_totals_have_their_own_currency(self):
+        """A buyer pays 15000 yen in a shop that counts in dollars."""
+        currencies = {"currency": "USD", "presentment_currency": "JPY"}
+        self.event("shopify", "checkout", "checkouts/update", {"total_price": "15000", **currencies})
+        self.event("shopify", "order", "orders/paid", {"total_price": "101.50", **currencies})
+        self.event("shopify", "transaction", "order_transactions/create", {"amount": "15000", "currency": "JPY"})
+        self.assertEqual({row["event_id"]: (row["amount"], row["currency"]) for row in self.rows()},
+                         {"checkout": ("15000", "JPY"), "order": ("101.50", "USD"), "transaction": ("15000", "JPY")})
+
     def test_each_preset_finds_the_amount_of_its_sample(self):
         declared = presets_with("amount")
         for provider in declared:
