@@ -137,10 +137,12 @@ struct preset {
      *                                  Default: order. Not for notifications of money
      *   previous_id = PLACES           after changing id: each id line of the last release
      *
-     * Give "related" only to a provider that sends several requests at once, each with one event.
-     * An event without any of the paths is sent alone, which is safe. So a path for an event's own
-     * id does harm unless other paths also find the objects that the event belongs to. Say in a
-     * comment where the paths were checked. */
+     * Give "related" only to a provider that sends several requests at once. One that collects
+     * events in long lists gets none, because a route takes a list's events one after another.
+     * Compare the paths with every member by which an event names the objects in related_by, and
+     * say in a comment where you did. Leave out an id that all of a site's events share, such as
+     * its own account. The events without any path share one line, so a path for an event's own id
+     * does harm unless other paths also find the objects that the event belongs to. */
     const char *keys;
 };
 

@@ -62,6 +62,10 @@ MUTANTS = {
     11: (
         ("related: a part of the paths counts after an error", [("src/conf/conf_check.c", "e->related = NULL;", "(void)e;")],
          ["forward/test_related_key.py::Key::test_an_error_stops_only_sending"]),
+        ("related: a payment loses its seller", [("src/conf/presets/stripe.conf", "body:data.object.transfer_data.destination ", "")],
+         ["providers/test_related_presets.py::Paths::test_one_customers_events_share_an_id"]),
+        ("related: the site's own number puts all messages in one line", [("src/conf/presets/twilio.conf", "related = body:From ", "related = body:From body:To ")],
+         ["providers/test_related_presets.py::Paths::test_two_customers_share_none"]),
         ("related: a detached payment method loses its customer", [("src/conf/presets/stripe.conf", "related = body:data.previous_attributes.customer", "")],
          ["providers/test_related_presets.py::Paths::test_one_customers_events_share_an_id"]),
         ("a forward breaks its provider's order", [("src/conf/conf_check_sink.c", "CONF_ORDER_ALL : inherited;", "CONF_ORDER_ALL : NULL;")],

@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import threading
+import urllib.parse
 
 import every_sender
 import hook
@@ -413,16 +414,22 @@ class TwoCustomers(CheckRoute):
             def accepts_key(self, request):
                 return True
 
+            def work(self, request):
+                with self.effects.open("a") as file:
+                    print("applied", file=file)
+
         def values(request, paths):
-            found = (functools.reduce(step, path.split("."), json.loads(request.body)) for path in paths)
+            body = json.loads(request.body) if request.body.startswith(b"{") else dict(urllib.parse.parse_qsl(request.body.decode()))
+            event, = body.get("events", [body])  # LINE sends a list.
+            found = (functools.reduce(step, path.split("."), event) for path in paths)
             return [value for value in found if value not in (None, "")]
 
         def step(value, name):
-            return value.get(name) if isinstance(value, dict) else value[int(name)] if value and name.isdigit() else None
+            return value.get(name) if isinstance(value, dict) else value[int(name)] if value and name.lstrip("-").isdigit() else None
         tested = []
         for preset in sorted(pathlib.Path(hook.ROOT, "src/conf/presets").glob("*.conf")):
             paths = re.findall(r"body:(\S+)", " ".join(re.findall(r"(?m)^related = .*(?:\n +.*)*", preset.read_text())))
-            if not paths or preset.stem == "paypal":  # Only PayPal can sign its events.
+            if not paths or preset.stem in ("discord", "mailgun", "paypal", "telnyx"):  # Only they can sign their events.
                 continue
             types = re.findall(r"(?m)^types = ([^|*\n]+)(?:\||$)", pathlib.Path(hook.ROOT, "src/command/send/samples", preset.stem + ".txt").read_text())
             self.app.answer = AnyProvider(self.effects)
