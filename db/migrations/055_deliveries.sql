@@ -38,4 +38,9 @@ ALTER TABLE hookonce_sinks ADD COLUMN IF NOT EXISTS tested_at timestamptz;
 
 ALTER TABLE hookonce_sinks ADD COLUMN IF NOT EXISTS test_error text;
 
+CREATE INDEX IF NOT EXISTS hookonce_queue_holding ON hookonce_queue (sink, message_id) WHERE state IN ('retrying', 'dead') AND order_key IS NOT NULL;
+
+-- Version 54 finds no value for an order with several places, so a dispatcher must rekey what newer responders have queued there.
+UPDATE hookonce_queue SET keyed_by = '' WHERE keyed_by LIKE '% %' AND order_key IS NULL AND latest IS NULL;
+
 INSERT INTO hookonce_versions (version, name) VALUES (55, 'deliveries');

@@ -67,9 +67,13 @@ struct preset {
     /* The default of that key for the endpoint's HTTP forwards; may be NULL. */
     const char *success_text;
     /* The default of that key for the endpoint's forwards, if the provider holds later events back
-     * while one fails; else NULL. It names one object, because a dead letter blocks all events with
-     * the same value. With "each", the path starts at an element of the list. */
+     * while one fails; else NULL. It names one object, because a failure blocks all events with the
+     * same value. Check it against every event type, and give it a place for each way in which they
+     * name that object. With "each", the path starts at an element of the list. */
     const char *order;
+    /* Takes the place of order under latest = on, if order also groups events that do not carry the
+     * object's state, and so must not supersede those that do. Usually NULL. */
+    const char *latest_order;
     /* What the paths of the key "related" identify, to follow the words "Events about", and then
      * any exceptions; without a final full stop. NULL without that key. */
     const char *related_by;

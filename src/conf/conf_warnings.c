@@ -213,7 +213,7 @@ static const struct {
     {"recurring", check_type_words, false},
     {"context dashboard_operators retry_changes", check_space_list, false},
     {"id previous_id type object", check_rule, false},
-    {"related", check_places, false},
+    {"related order", check_places, false},
     {"when", condition_warning, false},
     {"url forward", check_url, false},
     {"database", check_database, true},

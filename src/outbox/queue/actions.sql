@@ -26,6 +26,8 @@ UPDATE outbox SET earlier_attempts = earlier_attempts + (SELECT q.attempts FROM 
 -- with: queue_action
 -- Makes unfinished deliveries due, with a fresh count of attempts. Each gets its old place, or the events that have arrived
 -- since would overtake it. A dead letter goes back into the line of its aggregate.
+-- A forward without a key becomes stale (rekey.h), so that it returns to a line that it has left (default_order.h). One that
+-- comes under latest does not, because a new key would keep newer events from superseding it.
 -- A head stays one, and what a filter withholds stays so. An earlier event may have waited for a lease that ends here.
 WITH unsettled AS (
   INSERT INTO hookonce_unsettled
@@ -35,6 +37,7 @@ WITH unsettled AS (
 UPDATE hookonce_queue
    SET state = CASE WHEN state IN ('new', 'blocked') THEN state WHEN state = 'dead' AND order_key IS NOT NULL THEN 'new' ELSE 'pending' END,
        available_at = least(moved_to, waiting_since, now()),
+       keyed_by = CASE WHEN order_key IS NULL AND latest IS NULL AND keyed_by <> '' THEN '' ELSE keyed_by END,
        attempts = 0, lease_token = NULL, first_sent_at = NULL, outage = NULL, early_retries = 0
  WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND ($sink::text IS NULL OR sink = $sink) AND state <> 'withheld'
 

@@ -4,24 +4,33 @@ import json
 import every_sender
 import hook
 import presets
+import simulated_time
 from forward_case import Forward
 
 # Each makes the event with a number, about an object. Without an object, the event lacks the preset's path, or has an empty value there.
 EVENTS = {
-    "adyen": lambda n, key: {"notificationItems": [{"NotificationRequestItem": {
-        "pspReference": str(n), "merchantAccountCode": "Shop", "eventCode": "CAPTURE", "success": "true",
-        "amount": {"value": 1130, "currency": "EUR"}, "merchantReference": key or ""}}]},
+    "adyen": lambda n, key: adyen("CAPTURE", str(n), key or "", key or ""),
     "alertmanager": lambda n, key: {"status": "firing" if n == 1 else "resolved", **member("groupKey", key)},
     "customerio": lambda n, key: {"event_id": str(n), "object_type": "customer", "metric": "subscribed",
                                   "data": {"customer_id": None, "identifiers": {"id": None, **member("cio_id", key)}}},
     "docker-registry": lambda n, key: {"events": [{"id": str(n), "action": "push", "target": member("repository", key)}]},
     "google-pubsub": lambda n, key: {"message": {"messageId": str(n), "data": presets.b64(b'{"a": 1}'), **member("orderingKey", key)}},
     "minio": lambda n, key: {"EventName": "s3:ObjectCreated:Put", **member("Key", key)},
-    "pagerduty": lambda n, key: {"event": {"id": str(n), "event_type": "incident.triggered", "data": member("id", key)}},
+    "pagerduty": lambda n, key: pagerduty(n, "incident.triggered", member("id", key)),
     "patreon": lambda n, key: {"data": {"type": "member", **member("id", key)}},
-    "telegram": lambda n, key: {"update_id": n, "message" if key else "edited_message": {"chat": {"id": key or "a"}}},
+    "telegram": lambda n, key: {"update_id": n, "message" if key else "my_chat_member": {"chat": {"id": key or "a"}}},
     "xero": lambda n, key: {"events": [{"eventCategory": "INVOICE", "eventType": "UPDATE", "number": n, **member("resourceId", key)}]},
 }
+
+
+def adyen(code, reference, original, merchants):
+    return {"notificationItems": [{"NotificationRequestItem": {
+        "pspReference": reference, "merchantAccountCode": "Shop", "eventCode": code, "success": "true",
+        "amount": {"value": 1130, "currency": "EUR"}, "merchantReference": merchants, **member("originalReference", original)}}]}
+
+
+def pagerduty(number, event_type, data):
+    return {"event": {"id": str(number), "event_type": event_type, "data": data}}
 
 
 def member(name, value):
@@ -29,7 +38,8 @@ def member(name, value):
 
 
 class OrderCase(Forward):
-    """The route applies each event, unless its number is in self.failing."""
+    """The route applies each event, unless its number is in self.failing. It then responds with self.status."""
+    status = 500
 
     def setUp(self):
         super().setUp()
@@ -40,7 +50,7 @@ class OrderCase(Forward):
     def route(self, request):
         number = int(request.headers["X-Number"])
         if number in self.failing:
-            return 500
+            return self.status
         self.applied.append(number)
         return 200
 
@@ -48,9 +58,9 @@ class OrderCase(Forward):
         self.provider = provider
         self.write_conf(presets.section(provider, more="\n".join(("forward = " + self.app.url, *lines))))
 
-    def post(self, number, event, tenant="", program=hook.FCGI):
+    def post(self, number, event, tenant="", program=hook.FCGI, **headers):
         variables, body = every_sender.preset_sender(self.provider).sign(json.dumps({**event, "number": number}).encode(), str(number))
-        request = {**hook.variables(body, path="/webhooks/" + self.provider + tenant), **variables, "HTTP_X_NUMBER": str(number)}
+        request = {**hook.variables(body, path="/webhooks/" + self.provider + tenant), **variables, **headers, "HTTP_X_NUMBER": str(number)}
         self.assertAnswer(hook.cgi(self.env, request, body, program=program), 200)
 
     def arrive(self, number, key, **options):
@@ -60,3 +70,9 @@ class OrderCase(Forward):
         self.failing.clear()
         self.cli("forward", "retry", "--yes")
         self.dispatch()
+
+    def after(self, seconds):
+        """Returns all that the route has applied when that time has passed."""
+        simulated_time.age(self.db, seconds)
+        self.dispatch()
+        return self.applied

@@ -55,7 +55,8 @@ def mailgun(secret, name, body, tag):
 def adyen(secret, name, body, tag):
     event = json.loads(body)
     item = event["notificationItems"][0]["NotificationRequestItem"]
-    text = "%(pspReference)s::%(merchantAccountCode)s:%(merchantReference)s:1130:EUR:%(eventCode)s:%(success)s" % item
+    text = ("%(pspReference)s:%(originalReference)s:%(merchantAccountCode)s:%(merchantReference)s:1130:EUR:%(eventCode)s:%(success)s"
+            % {"originalReference": "", **item})
     item["additionalData"] = {"hmacSignature": b64(hmac.new(bytes.fromhex(secret), text.encode(), "sha256").digest())}
     return {"=body": json.dumps(event).encode()}
 
