@@ -43,4 +43,17 @@ CREATE INDEX IF NOT EXISTS hookonce_queue_holding ON hookonce_queue (sink, messa
 -- Version 54 finds no value for an order with several places, so a dispatcher must rekey what newer responders have queued there.
 UPDATE hookonce_queue SET keyed_by = '' WHERE keyed_by LIKE '% %' AND order_key IS NULL AND latest IS NULL;
 
+-- A route whose kind is not known gets one event at a time until its next success.
+ALTER TABLE hookonce_sinks ADD IF NOT EXISTS succeeded_plainly boolean NOT NULL DEFAULT false;
+
+ALTER TABLE hookonce_sinks ADD IF NOT EXISTS related text;
+
+-- On a large table hookonce migrate builds the index afterwards, without blocking deliveries.
+DO $$ BEGIN
+    IF pg_relation_size('hookonce_queue') < 8388608 THEN
+        CREATE INDEX IF NOT EXISTS hookonce_queue_keys ON hookonce_queue USING gin (coalesce(related, ARRAY[hashtextextended(sink, 0)])) WITH (fastupdate = off)
+            WHERE lease_token IS NULL AND keyed_by IS NOT NULL;
+    END IF;
+END $$;
+
 INSERT INTO hookonce_versions (version, name) VALUES (55, 'deliveries');

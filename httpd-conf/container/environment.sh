@@ -69,7 +69,7 @@ check_variables() {
     require DATABASE_URL "a connection string, such as postgresql://hookonce@database/hookonce"
     check HOOKONCE_PROVIDER '[A-Za-z0-9_-]+' "one of the names that hookonce providers lists"
     check HOOKONCE_ENDPOINT '[A-Za-z0-9_-]{1,40}' "1 to 40 letters, digits, hyphens and underscores"
-    check HOOKONCE_CONCURRENCY '(auto|[1-9][0-9]?|1[0-9][0-9]|2[0-4][0-9]|25[0-6])' "a number from 1 to 256, or auto"
+    check HOOKONCE_CONCURRENCY '(auto|unrelated|[1-9][0-9]?|1[0-9][0-9]|2[0-4][0-9]|25[0-6])' "a number from 1 to 256, auto or unrelated"
     check HOOKONCE_SPOOL '(on|off)' "on or off"
     check HOOKONCE_URL 'https?://[^[:space:]]+' "a URL that begins with https:// or http:// and has no spaces"
     check HOOKONCE_FORWARD '(off|https?://[^[:space:]]+)' "off, or a URL that begins with https:// or http:// and has no spaces"

@@ -32,6 +32,9 @@ SELECT min(CASE
                ('hookonce_arrivals_last', 'hookonce_arrivals', '(order_key, arrived_at, message_id) WHERE order_key IS NOT NULL',
                 'hookonce_arrivals_order'),
                ('hookonce_arrivals_time', 'hookonce_arrivals', '(order_key, event_us) WHERE event_us IS NOT NULL', NULL),
+               ('hookonce_queue_keys', 'hookonce_queue',
+                'USING gin (coalesce(related, ARRAY[hashtextextended(sink, 0)])) WITH (fastupdate = off)'
+                ' WHERE lease_token IS NULL AND keyed_by IS NOT NULL', NULL),
                ('outbox_source', 'outbox', '(source_event_id) WHERE source_event_id IS NOT NULL', NULL))
        AS wanted (name, on_table, definition, replaces)
        JOIN pg_class AS c ON c.oid = on_table::regclass

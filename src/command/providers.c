@@ -225,14 +225,16 @@ static void print_related(const struct provider *p)
     char text[TEXT_MAX];
 
     if (endpoint(p)->related == NULL) {
-        print_text("Related:", "All events, so by default a forward sends one at a time");
+        print_text("Related:", p->preset != NULL && p->preset->order != NULL
+                                   ? "Events about the same object of the provider's order"
+                                   : "All events, so by default a forward sends one at a time");
         return;
     }
     snprintf(text, sizeof(text), "Events about %s.", p->preset->related_by);
     print_text("Related:", text);
     print_text("", "By default, a forward sends related events one at a time, and may send others "
                    "together. Events are related if they share a value at any of these paths, and "
-                   "an event without any is sent alone:");
+                   "those without any share one line:");
     print_text("", endpoint(p)->related);
 }
 

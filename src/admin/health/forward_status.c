@@ -26,10 +26,10 @@ void forward_destination(const struct conf_sink *sink, char out[SINK_DESTINATION
         snprintf(out, SINK_DESTINATION_MAX, "an invalid URL");
 }
 
-static bool has_confirmed(const struct db_rows *confirming, const char *sink)
+bool health_has_confirmed(const struct health *h, const struct conf_sink *sink)
 {
-    for (int row = 0; row < db_rows_count(confirming); row++) {
-        if (strcmp(db_value(confirming, row, DB_ONLY_COLUMN), sink) == 0)
+    for (int row = 0; h->confirming != NULL && row < db_rows_count(h->confirming); row++) {
+        if (strcmp(db_value(h->confirming, row, DB_ONLY_COLUMN), sink->name) == 0)
             return true;
     }
     return false;
@@ -40,7 +40,7 @@ static const char *confirmation_phrase(const struct health *h, const struct conf
 {
     if (sink->once == CONF_ONCE_OFF)
         return "no confirmation is required";
-    if (h->confirming != NULL && has_confirmed(h->confirming, sink->name))
+    if (health_has_confirmed(h, sink))
         return "confirmed by the application";
     if (sink->once == CONF_ONCE_AUTO)
         return "confirmations are required after the first";
@@ -162,15 +162,18 @@ static bool is_about_sink(const struct health *h, const struct finding *f)
 static const char confirming_sql[] =
     "SELECT DISTINCT split_part(name, '/', 1) FROM hookonce_sinks WHERE confirmed";
 
-enum status evaluate_forward_status(struct health *h, struct db *db)
+enum status load_confirming(struct health *h, struct db *db)
 {
-    if (h->sink_count == 0)
-        return ST_OK;
-    for (int i = 0; i < h->findings.count; i++) {
+    return h->sink_count == 0 ? ST_OK : health_query(h, db, confirming_sql, NULL, &h->confirming);
+}
+
+enum status evaluate_forward_status(struct health *h, struct db *db UNUSED)
+{
+    for (int i = 0; h->sink_count > 0 && i < h->findings.count; i++) {
         struct finding *f = &h->findings.of[i];
 
         if (is_about_sink(h, f))
             rule_set_forward(h, f, f->subject);
     }
-    return health_query(h, db, confirming_sql, NULL, &h->confirming);
+    return ST_OK;
 }

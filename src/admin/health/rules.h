@@ -132,6 +132,10 @@ enum status evaluate_daemons(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_background(struct health *h, struct db *db) MUST_CHECK;
 /* A part of evaluate_queues, after the pauses have lowered unsent_seconds. */
 enum status evaluate_delays(struct health *h, struct db *db) MUST_CHECK;
+/* Loads what health_has_confirmed needs. It precedes evaluate_delays. */
+enum status load_confirming(struct health *h, struct db *db) MUST_CHECK;
+/* Returns whether a sink's route is known to have confirmed a forward. */
+bool health_has_confirmed(const struct health *h, const struct conf_sink *sink);
 /* Assigns the findings about sinks to their endpoints, so it comes last. */
 enum status evaluate_forward_status(struct health *h, struct db *db) MUST_CHECK;
 

@@ -1,9 +1,9 @@
 /* sdk_notes.h: stores what confirmations tell about a sink's application, in hookonce_sinks: that
- * it confirms at all, the library that it names in Hookonce-Library (outbox/sdk_report.h), and
- * whether it has ever reported deferred-jobs. Giving the expected text, which is the success_text
- * or an event's id in a listing, is a confirmation too, of a simpler kind. The flag no-rollback
- * becomes a review. These writes have transactions of their own, so that their failure cannot
- * affect a delivery. */
+ * it confirms at all, or succeeds without that; the library that it names in Hookonce-Library
+ * (outbox/sdk_report.h), and whether it has ever reported deferred-jobs. Giving the expected text,
+ * which is the success_text or an event's id in a listing, is a confirmation too, of a simpler
+ * kind. The flag no-rollback becomes a review. These writes have transactions of their own, so that
+ * their failure cannot affect a delivery. */
 #ifndef HOOKONCE_OUTBOX_SDK_NOTES_H
 #define HOOKONCE_OUTBOX_SDK_NOTES_H
 
@@ -21,6 +21,8 @@ enum text_match {
 struct sdk_notes {
     bool confirms;        /* it has confirmed a forward */
     bool confirms_stored; /* the database knows that */
+    bool plain;           /* a forward has succeeded without a confirmation */
+    bool plain_stored;    /* the database knows that */
     bool defers;          /* it has reported deferred-jobs */
     bool defers_stored;   /* the database knows that */
     bool gives_text;      /* it has given its expected text */
@@ -46,7 +48,8 @@ enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struc
                              struct attempt *list) MUST_CHECK;
 
 /* Stores the notes, if there are any. Unless this is the last call, they wait for a few seconds
- * after the previous write, because a sink's servers may have different libraries. Notes that
+ * after the previous write, because a sink's servers may have different libraries. The kind of
+ * the route does not wait, because the next claim depends on it (queue/turns.h). Notes that
  * cannot be stored are kept. Sets the deadline of db. */
 void sdk_notes_store(struct sdk_notes *notes, struct db *db, const struct conf_sink *sink,
                      bool last);

@@ -1,7 +1,7 @@
 -- import: outbox/sink/route.sql
 
 -- name: sdk_notes_stored
-SELECT name, library, confirmed, route, defers_jobs, text_digest, text_match IS NOT NULL, text_match = 'seen'
+SELECT name, library, confirmed, route, defers_jobs, text_digest, text_match IS NOT NULL, text_match = 'seen', succeeded_plainly
   FROM hookonce_sinks WHERE strpos(name, '/') = 0
 
 -- name: sdk_notes_library
@@ -16,6 +16,11 @@ ON CONFLICT (name) DO UPDATE SET confirmed = true, library = $library, defers_jo
 INSERT INTO hookonce_sinks AS s (name, confirmed) SELECT $sink, true WHERE
 -- include: same_route
 ON CONFLICT (name) DO UPDATE SET confirmed = true WHERE NOT s.confirmed
+
+-- name: sdk_notes_plain
+INSERT INTO hookonce_sinks AS s (name, succeeded_plainly) SELECT $sink, true WHERE
+-- include: same_route
+ON CONFLICT (name) DO UPDATE SET succeeded_plainly = true WHERE NOT s.succeeded_plainly
 
 -- name: sdk_notes_text
 UPDATE hookonce_sinks SET text_match = 'seen' WHERE name = $sink AND text_digest = $digest AND

@@ -13,6 +13,7 @@ struct sink_cursor {
     bool partial;   /* the claim starts after the position */
     bool caught_up; /* the last claim got less than it wanted: only recent rows are read */
     int64_t due_us, message_id; /* the position: Unix microseconds, then the id */
+    int64_t read_at;            /* the clock_ms at which the last claim began */
     struct rescan rescan;
 };
 
