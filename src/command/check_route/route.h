@@ -15,7 +15,8 @@ struct route_options {
     const struct cmd_values *overrides;
 };
 
-/* Which events the forward sends at the same time. Without a forward, the default applies. */
+/* Which events the forward sends at the same time. Without a forward, that is not known, and
+ * the route is judged as for concurrency = unrelated. */
 enum route_overlap { OVERLAP_NONE, OVERLAP_UNRELATED, OVERLAP_ANY };
 
 /* Releasing a zeroed struct is legal. */
@@ -28,9 +29,10 @@ struct route {
     struct secrets key_secrets; /* borrowed */
     struct web_multi *web;
     int64_t started; /* the samples' time */
+    bool has_forward;
     enum route_overlap overlap;
     int concurrency;     /* how many forwards the dispatcher would send at once, at most */
-    const char *related; /* the endpoint's; borrowed; may be NULL */
+    const char *related; /* the places of its events' keys; borrowed; may be NULL */
     const char *order;   /* the forward's; borrowed; may be NULL */
     bool has_customers;  /* each sample is another customer's */
     int64_t slowest_ms;  /* of the responses so far */

@@ -16,6 +16,7 @@ from marking_route import Route
 from receiver import KEY
 
 CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair", "two events", "two customers", "burst"]
+LINE = "    concurrency = unrelated"
 SAMPLE = "stripe", "checkout.session.completed"
 
 
@@ -312,18 +313,19 @@ class TwoEvents(CheckRoute):
 
     def test_what_the_result_means_for_concurrency(self):
         for key, endpoint, said in (("", "", "warning .*never sends these events together, unless you give it a concurrency above 1"),
-                                    ("concurrency = 1", "", "warning .*concurrency = 1 prevents that, and so does the default"),
-                                    ("", "related = off", "warning .*set the endpoint's related"),
-                                    ("concurrency = 2", "related = off", "FAILED .*delete the forward's concurrency, and set the endpoint's related"),
+                                    ("concurrency = unrelated", "", "warning .*never sends these events together"),
+                                    ("concurrency = 1", "", "warning .*never sends these events together"),
+                                    ("", "related = off", "warning .*never sends these events together"),
+                                    ("concurrency = 2", "related = off", "FAILED .*delete the forward's concurrency"),
                                     ("concurrency = 2\norder = body:data.object.id", "", "FAILED .*delete the forward's concurrency"),
                                     ("", "related = body:data.object.id", "FAILED .*set concurrency = 1")):
             self.forward(key, endpoint=endpoint)
             self.assertRegex(self.check(self.StaleTotal)["two events"], said)
-            self.assertFalse(self.proven or "simultaneous events both counted. To" in self.printed, self.printed)
+            self.assertFalse(self.proven or LINE in self.printed, self.printed)
 
     def test_a_correct_route_is_told_how_to_get_more_events(self):
-        for key, endpoint, last in (("", "", "exactly once"), ("concurrency = 1", "", "you can delete the forward's concurrency = 1"),
-                                    ("", "related = off", "set the endpoint's related")):
+        for key, endpoint, last in (("", "", LINE), ("concurrency = 1", "", LINE), ("concurrency = unrelated", "", "exactly once"),
+                                    ("", "related = off", "related, and run this check again")):
             self.forward(key, endpoint=endpoint)
             self.check(Overlapping)
             self.assertIn(last, self.printed.splitlines()[-1])
@@ -360,16 +362,48 @@ class TwoCustomers(CheckRoute):
     class SharedTotal(TwoEvents.StaleTotal):
         events = "n4", "n5"
 
-    def test_a_lost_effect_fails_under_the_default(self):
-        for what in SAMPLE, (*SAMPLE, "--secret", hook.SECRET):
-            self.assertFailsOnly(self.SharedTotal, "two customers", r"\+1 instead of \+2.*set concurrency = 1", *what)
+    def test_a_lost_effect_fails_if_the_forward_overlaps(self):
+        self.assertFailsOnly(self.SharedTotal, "two customers", r"\+1 instead of \+2.*give the forward no concurrency", *SAMPLE, "--secret", hook.SECRET)
+        self.forward("concurrency = unrelated")
+        self.assertFailsOnly(self.SharedTotal, "two customers", r"\+1 instead of \+2.*set concurrency = 1")
+
+    def recomputing(self, *overlapping):
+        """Each event restores the effects that earlier ones have lost. Of the overlapping events, each second one loses its own."""
+        class Recomputes(TwoEvents.StaleTotal):
+            events = overlapping
+
+            def second(self, request):
+                self.lose = True
+                return super().second(request)
+
+            def work(self, request):
+                is_alone = not json.loads(request.body)["id"].endswith(self.events)
+                for _ in range(1 + (is_alone and self.__dict__.pop("lose", 0))):
+                    super().work(request)
+        return Recomputes
+
+    def test_a_restored_total_hides_no_loss(self):
+        self.forward("concurrency = unrelated")
+        problems = self.check(self.recomputing("n2", "n3", "n5", "n6"))
+        self.assertRegex(problems["two customers"], r"^FAILED .*\+1 instead of \+2")
+
+    def test_the_line_needs_a_right_count(self):
+        """Each route has a total for each customer, but only the first one recomputes it."""
+        for route, is_advised in (self.recomputing("n2", "n3"), True), (TwoEvents.StaleTotal, False):
+            self.assertEqual((list(self.check(route)), LINE in self.printed), (["two events"], is_advised), self.printed)
+
+    def test_a_skipped_check_proves_nothing(self):
+        one_customer = *SAMPLE, "--set", "data.object.customer=cus_1"
+        self.assertEqual((list(self.check(Route, *one_customer)), LINE in self.printed), (["two customers"], False))
+        self.forward("concurrency = unrelated")
+        self.assertRegex(self.check(TwoEvents.StaleTotal, *one_customer)["two customers"], "^FAILED .*a second --set")
 
     def test_the_remedy_ends_the_failure(self):
-        for key, said in ("concurrency = 1", "keep the forward's concurrency = 1"), ("order = all", "the forward's order"):
+        for key, said in ("", "keep sending one event at a time"), ("concurrency = unrelated\norder = all", "the forward's order"):
             self.forward(key)
             (name, line), = self.check(self.SharedTotal).items()
             self.assertRegex(name + " " + line, "^two customers warning .*" + said)
-            self.assertFalse(self.proven or "you can delete" in self.printed, self.printed)
+            self.assertFalse(self.proven or LINE in self.printed, self.printed)
 
     def test_a_route_that_does_not_recover(self):
         class Wedged(Overlapping):
@@ -377,8 +411,9 @@ class TwoCustomers(CheckRoute):
 
             def transaction(self, request, key):
                 return 500 if self.overlapped else super().transaction(request, key)
+        self.forward("concurrency = unrelated")
         self.assertFailsOnly(Wedged, "two customers", "fails every event since.*set concurrency = 1")
-        for key, said in ("concurrency = 1", "keep the forward's concurrency = 1"), ("order = all", "the forward's order"):
+        for key, said in ("", "keep sending one event at a time"), ("concurrency = unrelated\norder = all", "the forward's order"):
             self.forward(key)
             self.assertRegex(self.check(Wedged)["two customers"], "^warning .*fails every event since.*" + said)
             self.assertFalse(self.proven or "FAILED" in self.printed, self.printed)
@@ -448,6 +483,10 @@ class TwoCustomers(CheckRoute):
 class Bursts(CheckRoute):
     TWO_CUSTOMERS = *SAMPLE, "--set", "data.object.customer=cus_1", "--set", "data.object.customer=cus_2"
 
+    def setUp(self):
+        super().setUp()
+        self.forward("concurrency = unrelated")
+
     def crowded(self, size, outcome):
         """A route that holds each trial after the pair until size of them have arrived, and then responds with outcome(request)."""
         over = threading.Event()
@@ -507,15 +546,15 @@ class Bursts(CheckRoute):
 
     def test_an_order_that_keeps_the_burst_apart(self):
         for keys, said in (("concurrency = 16\norder = all", "^warning .*order keeps these samples apart"),
-                           ("order = all", "^warning .*order keeps these samples apart"),
+                           ("concurrency = unrelated\norder = all", "^warning .*order keeps these samples apart"),
                            ("concurrency = 16\norder = body:data.object.customer", "^FAILED .*share a connection")):
             self.forward(keys)
             self.assertRegex(self.check(self.crowded(16, lambda request: self.route.work(request)))["burst"], said)
 
     def test_a_forward_that_causes_no_burst(self):
-        self.forward("concurrency = 1")
+        self.forward()
         problems = self.check(self.crowded(16, lambda request: (500, {}, b"pool timeout")))
-        self.assertRegex(problems["burst"], r"^warning .*16 events at once .*pool timeout.*keep the forward's concurrency = 1")
+        self.assertRegex(problems["burst"], r"^warning .*16 events at once .*pool timeout.*keep sending one event at a time")
 
     def test_a_busy_server(self):
         self.forward("concurrency = 16")
