@@ -6,7 +6,7 @@
   SELECT listed.* FROM listed, state WHERE since IN (TABLE applied) AND (until <= newest_applied) IS NOT TRUE
 ), expected_functions AS MATERIALIZED (
   SELECT n, split_part(e.name, '(', 1) AS name, e.name AS signature, 'private' = ANY (details) AS private,
-         oid, same, proacl
+         'public' = ANY (details) AS is_public, oid, same, proacl
     FROM expected AS e LEFT JOIN found_functions USING (n) WHERE kind = 'function'
 )
 

@@ -98,19 +98,20 @@
   SELECT name FROM missing JOIN scripts USING (n)
   UNION
   SELECT 'hookonce_versions' FROM state WHERE unrecorded AND 'hookonce_versions' IN (TABLE droppable)
-), created (object, revoke_public, acl_query) AS (
+), created (object, public_access, acl_query) AS (
   -- acl_query yields the object's grants and its owner. It is null for a function whose grants must stay.
   SELECT 'TABLE ' || name, NULL, format('SELECT relacl, relowner FROM pg_class WHERE oid = %L::regclass', name)
     FROM created_relations
   UNION ALL
   SELECT 'FUNCTION ' || signature,
-         CASE WHEN private THEN format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', signature) END,
+         CASE WHEN private THEN format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', signature)
+              WHEN is_public AND oid IS NULL THEN format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', signature) END,
          CASE WHEN private AND oid IS NULL
               THEN format('SELECT proacl, proowner FROM pg_proc WHERE oid = %L::regprocedure', signature) END
     FROM changed_functions JOIN scripts USING (n)
 ), hand_over (object, script) AS (
   SELECT object,
-         concat_ws('; ', 'ALTER ' || object || ' OWNER TO ' || owner, revoke_public,
+         concat_ws('; ', 'ALTER ' || object || ' OWNER TO ' || owner, public_access,
                    'DO ' || quote_literal(
                      'DECLARE role text; BEGIN FOR role IN'
                      ' SELECT DISTINCT coalesce(nullif(grantee, 0)::regrole::text, ''PUBLIC'')'

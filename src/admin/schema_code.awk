@@ -142,8 +142,8 @@ function arrange(kind,    i, key) {
         if (kind_of(key) != kind)
             continue
         script[place[key] = ++placed] = key
-        if (access_of(key) == "private")
-            details[key] = "private," details[key]
+        if (access_of(key) != "")
+            details[key] = access_of(key) "," details[key]
         details[key] = "{" details[key] "}"
         note(key, details[key])
     }
