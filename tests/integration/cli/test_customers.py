@@ -223,6 +223,7 @@ class Ledger(Customers):
         self.assertIn("invoices not counted", self.run_("erase", "cus_1", "--yes", url=url)[1])
         self.db.sql("DELETE FROM hookonce_versions WHERE version = 54")
         hook.psql(self.db.url, hook.include("db/migrations/054_operations.sql"))  # migrate would only repair the record
+        self.db.sql("DROP TABLE hookonce_rotations, hookonce_secret_tests")  # as migration 055 does
         self.assertIn("1 erased\n0 remaining", self.ok("erase", "cus_1", "--yes", url=url))
 
     def test_a_booking_does_not_look_like_a_delivery(self):

@@ -54,7 +54,7 @@ class Backfill(Case):
         self.do(**self.question(self.buttons()["Skip missed events"], "1 event will be skipped and never forwarded.", note="too old"))
         self.assertEqual((self.received(), self.codes(), self.buttons()), (["evt_1", "evt_2", "evt_3"], [], {}))
         self.assertIn("Already submitted", self.do(409, **confirmation).texts)
-        self.assertIn("nothing to forward: no matching events", self.do(**{**confirmation, "nonce": "another"}).texts)
+        self.assertIn("nothing to forward: no matching events", self.do(**{**confirmation, "origin": "another"}).texts)
 
     def test_skip(self):
         self.miss()

@@ -75,7 +75,7 @@ class FastSpring(Case):
         self.assertRegex(self.advice(), "never responded with an event's id.*first look for the effect.*set success_codes = 2xx")
         self.assertNotIn("success_text", self.cli("causes"))
         self.configure(self.sender, "success_codes = 2xx")
-        self.cli("retry", "--yes")
+        self.cli("retry", "bare", "--yes")
         self.assertEqual((self.sent(), self.state()), (["bare"], "processed"))
 
     def test_a_route_that_has_listed_one_keeps_its_retries(self):
