@@ -1,5 +1,5 @@
--- 055: removes the progress of rotations.
--- A site that has gone back to version 54 still has these objects, so each statement can be repeated.
+-- 055: what is known about a route, the delivery before a replay, and two indexes on the queue. Drops the progress of rotations.
+-- A site that has gone back to version 54 still has these columns and indexes, but not the trigger.
 -- By hand: psql -1 -v ON_ERROR_STOP=1 -f 055_deliveries.sql -f 999_code.sql
 
 DROP TABLE IF EXISTS hookonce_rotations;
@@ -9,8 +9,6 @@ DROP TABLE IF EXISTS hookonce_secret_tests;
 ALTER TABLE hookonce_sinks ADD COLUMN IF NOT EXISTS route_since timestamptz;
 ALTER TABLE hookonce_attempts ADD COLUMN IF NOT EXISTS replay text;
 
-DROP TRIGGER IF EXISTS hookonce_forward_reverted ON outbox;
-DROP FUNCTION IF EXISTS hookonce_forward_reverted();
 CREATE FUNCTION hookonce_forward_reverted() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN coalesce(NEW, OLD); END $$;
 CREATE TRIGGER hookonce_forward_reverted BEFORE UPDATE OF published_at, redacted ON outbox FOR EACH ROW
     WHEN (OLD.replayed_at IS NOT NULL AND OLD.published_at IS NULL AND NEW.sink IS NOT NULL AND NEW.delivered_to IS NULL
@@ -19,10 +17,11 @@ CREATE TRIGGER hookonce_forward_reverted BEFORE UPDATE OF published_at, redacted
 
 -- Forwards whose resend has already been skipped get their last delivery back. A mark that a replay has deleted stays lost.
 WITH latest AS (
-    SELECT DISTINCT ON (message_id) message_id, lease_token FROM hookonce_attempts AS a
-     WHERE delivered_at IS NOT NULL
-       AND (SELECT o.sink IS NOT NULL AND o.skipped_at IS NOT NULL FROM outbox AS o WHERE o.id = a.message_id)
-     ORDER BY message_id, lease_token DESC
+    SELECT DISTINCT ON (a.message_id) a.message_id, a.lease_token FROM hookonce_attempts AS a JOIN outbox AS o ON o.id = a.message_id
+     WHERE a.delivered_at IS NOT NULL AND o.sink IS NOT NULL
+       -- hookonce_outbox_undelivered has the skipped forwards.
+       AND o.published_at IS NOT NULL AND o.skipped_at IS NOT NULL AND (o.skipped_at IS NULL) = false
+     ORDER BY a.message_id, a.lease_token DESC
 ), delivery AS (
     DELETE FROM hookonce_attempts WHERE (message_id, lease_token) IN (TABLE latest) RETURNING *
 )
