@@ -19,7 +19,8 @@ enum {
     FORWARD_SUPERSEDED,
     FORWARD_CONFIRMING_ROUTE,
     FORWARD_TENANT_CONFIRMS,
-    FORWARD_MAY_BE_MARKED
+    FORWARD_MAY_BE_MARKED,
+    FORWARD_SUCCEEDED_PLAINLY
 };
 
 /* Gives a claimed forward its signed request, from a row of forward_messages; or ends it with an

@@ -19,13 +19,12 @@ enum text_match {
 
 /* What is known about one sink, and what remains to be stored. Starts zeroed. */
 struct sdk_notes {
-    bool confirms;        /* it has confirmed a forward */
-    bool confirms_stored; /* the database knows that */
-    bool plain;           /* a forward has succeeded without a confirmation */
-    bool plain_stored;    /* the database knows that */
-    bool defers;          /* it has reported deferred-jobs */
-    bool defers_stored;   /* the database knows that */
-    bool gives_text;      /* it has given its expected text */
+    bool confirms;          /* it has confirmed a forward */
+    bool confirms_stored;   /* the database knows that */
+    bool plain_is_unstored; /* a forward is the first to have succeeded without a confirmation */
+    bool defers;            /* it has reported deferred-jobs */
+    bool defers_stored;     /* the database knows that */
+    bool gives_text;        /* it has given its expected text */
     enum text_match stored_text;
     bool has_stored; /* the database has a library */
     char stored[SDK_REPORT_MAX];

@@ -1,7 +1,7 @@
 -- import: outbox/sink/route.sql
 
 -- name: sdk_notes_stored
-SELECT name, library, confirmed, route, defers_jobs, text_digest, text_match IS NOT NULL, text_match = 'seen', succeeded_plainly
+SELECT name, library, confirmed, route, defers_jobs, text_digest, text_match IS NOT NULL, text_match = 'seen'
   FROM hookonce_sinks WHERE strpos(name, '/') = 0
 
 -- name: sdk_notes_library

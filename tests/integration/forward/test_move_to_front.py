@@ -149,7 +149,7 @@ class Busy(Case):
     @hook.long
     def test_spacing_of_a_backlog_does_not_hold_it_back(self):
         """The default schedule, with Stripe's keys. The backlog has arrived an hour before n1, and its first event is being sent."""
-        self.forward()
+        self.forward("concurrency = unrelated")
         for name in "a1 b1 c1 n1".split():
             self.deliver(event(name, "charge.succeeded", data={"object": {"id": "in_" + name, "customer": "cus_" + name[0]}}))
         self.db.sql("UPDATE hookonce_queue SET available_at = now() - interval '1 hour', waiting_since = now() - interval '1 hour' WHERE message_id <= 3")

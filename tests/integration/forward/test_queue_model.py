@@ -1,7 +1,8 @@
 """Guarantees 1, 2 and 7 for forwards and messages: in random histories of the queue, each application gets what the reference model
 says (tests/lib/outbox/queue_model.py), when the retry rule says (queue_schedule.py), and the queue drains. MODEL_SEED=7 repeats one
 history; MODEL_SEEDS=1-200 plays many. From seed 1000 on, the sinks have concurrency = 1, and no due delivery may starve. From
-2000 on, the forwards share turns, and related events must neither overlap nor pass each other."""
+2000 on, the forwards share turns, and related events must neither overlap nor pass each other, and a route that confirms
+gets one at a time."""
 import contextlib
 import os
 

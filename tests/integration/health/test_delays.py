@@ -58,12 +58,13 @@ class Delays(Forward):
             self.queue(*("%d_%d" % (n, i) for i in range(3)))
             simulated_time.age(self.db, HOUR)
             texts = str(self.overdue_during_first_attempt(after=3 * MINUTE))
-            self.assertEqual(("the route cannot keep up" in texts, "delete the forward's line concurrency = 1" in texts), (busy, busy), texts)
+            self.assertEqual(("the route cannot keep up" in texts, "set concurrency = unrelated" in texts), (busy, busy), texts)
 
     @hook.long
     def test_the_advice_for_a_busy_route_fits_the_forward(self):
         for n, (key, endpoint, said) in enumerate((
                 ("", "", r"cannot keep up \(see concurrency\); make the route faster.*related, were resent or arrived seconds apart"),
+                ("once = on", "", r"with one event at a time \(see concurrency\).*set concurrency = unrelated.*check-route"),
                 ("", "related = off", r"with one event at a time \(see related\).*set the endpoint's related"),
                 ("concurrency = 1", "related = off", "set the endpoint's related.*a forward without concurrency"))):
             self.forward(key, endpoint=endpoint)
@@ -157,24 +158,24 @@ class Delays(Forward):
 
     @hook.long
     def test_backfill_and_mass_retry_say_that_live_events_wait(self):
-        def says(by_default, *command):
-            for concurrency, notes in ("16", []), ("1", ["one at a time: live events will"]), ("auto", [by_default]):
-                self.forward("concurrency = " + concurrency)
+        def says(*command):
+            waits = ["one at a time: live events will"]
+            for line, notes in ("concurrency = 16", []), ("concurrency = 1", waits), ("once = on", waits), ("", []):
+                self.forward(line)
                 said = self.hookonce(*command, "--dry-run", code=None).stderr
                 self.assertEqual(re.findall("forward app sends (.*) wait behind these 2", said), notes, (command, said))
-        without_keys, with_keys = "past events one at a time: live events will", "older events first: live events may"
         self.write_conf(STRIPE)
         for name in "1", "2":
             self.deliver(event(name), "ignored")
-        says(without_keys, "forward", "app", "--since", "1d")
+        says("forward", "app", "--since", "1d")
         self.fail_once("bad1", "bad2")
-        says(with_keys, "retry")
-        says(with_keys, "forward", "retry")
+        says("retry")
+        says("forward", "retry")
         self.assertNotIn("live events", self.hookonce("retry", "bad1", "--dry-run", code=None).stderr)
         self.app.answer = lambda _: 200
         self.cli("retry", "--yes")
         self.dispatch()
-        says(without_keys, "forward", "replay", "--forward", "app", "--since", "1d")
+        says("forward", "replay", "--forward", "app", "--since", "1d")
 
     @hook.long
     def test_mass_retry_of_messages(self):

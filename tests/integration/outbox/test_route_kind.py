@@ -1,5 +1,6 @@
 """Guarantee 11: by default, a route that confirms gets strictly one event at a time, and so does one whose kind is not known."""
 import hook
+import postgres
 from ordered_events import OrderCase
 from turns_case import TurnsCase
 
@@ -74,7 +75,9 @@ class Kind(TurnsCase):
 
     def test_the_first_mark_of_all_is_a_confirmation(self):
         def mark(request):
-            self.db.sql("INSERT INTO hookonce_applied (message) SELECT message_id FROM hookonce_queue WHERE state = 'sending'")
+            session = postgres.Connection(self.db.url)
+            for sql in "BEGIN", "SELECT hookonce_once('billing', 'evt_a1')", "COMMIT":
+                session.run(sql)
             return 200
         self.route.answer = mark
         self.first()
@@ -100,6 +103,10 @@ class Kind(TurnsCase):
 
     def test_so_does_a_written_related(self):
         self.test_unrelated_lets_its_events_overlap("related = body:data.object.customer")
+
+    def test_a_copy_of_the_presets_related_does_not(self):
+        self.forward(*(line for line in self.hookonce("config").stdout.splitlines() if line.startswith("related = ")), "once = on")
+        self.assertWaitsFor("a1", "b1")
 
     def test_related_off_stays_strict(self):
         self.forward("related = off")

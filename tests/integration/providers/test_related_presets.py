@@ -132,5 +132,6 @@ class Command(unittest.TestCase):
         self.assertRegex(presets.run("providers", "github")[1], r"\nRelated: +Events about one repository\.\n.*\n +body:repository\.id\n")
 
     def test_a_provider_that_waits_for_each_response_has_no_paths(self):
-        for name in "adyen", "polar", "telegram", "woocommerce":
-            self.assertRegex(presets.run("providers", name)[1], r"\nRelated: +All events")
+        ordered = "Events about the same object"
+        for name, said in ("adyen", ordered), ("polar", "All events"), ("telegram", ordered), ("woocommerce", "All events"):
+            self.assertRegex(presets.run("providers", name)[1], r"\nRelated: +" + said)

@@ -148,20 +148,23 @@ class CheckedSite(queue_site.Site):
 
     def faults_of_shared_turn(self, app, event):
         """The event must overlap no related one. Without an order, it must not pass a related one that is still untried either.
-        test_related_choice.py has the model of the spacing."""
-        rows = self.db.sql("SELECT source_event_id, %s, attempts = 0 AND last_error IS NULL"
+        A route that confirms gets one event at a time. test_related_choice.py has the model of new events and bursts."""
+        rows = self.db.sql("SELECT source_event_id, %s, attempts = 0 AND last_error IS NULL, message_id"
                            "  FROM hookonce_queue AS q, LATERAL (SELECT source_event_id FROM outbox WHERE id = message_id) AS message"
                            " WHERE sink = '%s'" % (HAS_TURN, app.sink))
-        if sum(is_running == "t" for _, is_running, _ in rows) > SHARED_LIMIT:
+        places = {self.events[name]: int(message_id) for name, _, _, message_id in rows}
+        if sum(is_running == "t" for _, is_running, _, _ in rows) > (1 if app.once and not event.tenant else SHARED_LIMIT):
             yield "%r exceeds the limit on attempts" % (event,)
-        for name, is_running, is_untried in rows:
+        for name, is_running, is_untried, _ in rows:
             other = self.events[name]
             if other == event or not app.model.are_related(event, other):
                 continue
             if is_running == "t":
                 yield "%r overlaps the related %r" % (event, other)
-            is_live = not {event, other} & (app.model.late | app.model.resent)
-            if app.sink == "unordered" and is_untried == "t" and is_live and app.model.arrivals[other] < app.model.arrivals[event]:
+            # A late event takes its place when it is queued.
+            is_queued_first = not {event, other} & app.model.late or places[other] < places.get(event, 0)
+            is_earlier = is_queued_first and not {event, other} & app.model.resent and app.model.arrivals[other] < app.model.arrivals[event]
+            if app.sink == "unordered" and is_untried == "t" and is_earlier:
                 yield "%r passes the related %r" % (event, other)
 
     def serve_probe(self, destination, headers):

@@ -52,10 +52,10 @@ class TurnsCase(Dispatch):
     def leased(self):
         return sorted(name.removeprefix("evt_") for name, in self.db.sql("SELECT event_id FROM hookonce_forwards WHERE sending"))
 
-    def at_each_claim(self):
+    def at_each_claim(self, where="true"):
         """Records, for each attempt as it is claimed, how many are leased with it."""
         self.db.sql("CREATE TABLE claims (leased bigint); CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS"
-                    " $$ BEGIN INSERT INTO claims SELECT count(*) FROM hookonce_queue WHERE state = 'sending'; RETURN NULL; END $$;"
+                    " $$ BEGIN INSERT INTO claims SELECT count(*) FROM hookonce_queue WHERE state = 'sending' AND " + where + "; RETURN NULL; END $$;"
                     "CREATE TRIGGER note AFTER UPDATE ON hookonce_queue FOR EACH ROW WHEN (NEW.attempts > OLD.attempts) EXECUTE FUNCTION note()")
 
     def most_at_once(self):
