@@ -42,8 +42,12 @@ CREATE INDEX IF NOT EXISTS hookonce_queue_holding ON hookonce_queue (sink, messa
 -- Version 54 finds no value for an order with several places, so a dispatcher must rekey what newer responders have queued there.
 UPDATE hookonce_queue SET keyed_by = '' WHERE keyed_by LIKE '% %' AND order_key IS NULL AND latest IS NULL;
 
--- A route whose kind is not known gets one event at a time until its next success.
 ALTER TABLE hookonce_sinks ADD IF NOT EXISTS succeeded_plainly boolean NOT NULL DEFAULT false;
+
+-- The latest messages show which routes have succeeded. Any other gets one event at a time until its next success.
+UPDATE hookonce_sinks SET succeeded_plainly = true
+ WHERE NOT confirmed AND name IN (SELECT sink FROM (SELECT o.sink, o.delivered_to, o.confirmed_at FROM outbox AS o ORDER BY o.id DESC LIMIT 10000) AS latest
+                                   WHERE delivered_to IS NOT NULL AND confirmed_at IS NULL);
 
 ALTER TABLE hookonce_sinks ADD IF NOT EXISTS related text;
 

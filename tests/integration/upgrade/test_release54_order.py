@@ -38,6 +38,14 @@ class PresetOrder(OrderCase):
         self.cli("migrate")
         self.assertEqual((self.after(0), self.queue("state")), ([2, 3], ["dead"]))
 
+    def test_a_route_that_has_succeeded_stays_plain(self):
+        self.endpoint("telegram")
+        self.arrive(1, "a", program=self.old.responder)
+        self.run_old("dispatch", "--drain")
+        self.db.sql("INSERT INTO hookonce_sinks (name) VALUES ('unused')")
+        self.cli("migrate")
+        self.assertEqual(self.db.sql("SELECT name FROM hookonce_sinks WHERE succeeded_plainly"), [("telegram",)])
+
     def test_a_line_keeps_its_key_and_gains_the_other_types(self):
         self.endpoint("telegram")
         self.failing = {1}
