@@ -1,6 +1,7 @@
 """Costs that must not grow with the history: purge, queues beside an open snapshot or with stale statistics, payload writes, status."""
 import json
 import re
+import statistics
 import time
 
 import dispatch_case
@@ -335,3 +336,50 @@ class StaleStatistics(hook.Case):
 
     def test_of_an_outage(self):
         self.check("an outage, and then VACUUM")
+
+
+@hook.slow
+class SharedTurns(hook.Case):
+    """A claim reads as many pages with 20,000 forwards in the queue as with 1,000."""
+    QUEUE = """
+        INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at, outcome)
+        SELECT 'stripe', 'billing', 'evt_' || n, 'a.b', jsonb_build_object('id', 'evt_' || n, 'customer', %s), now(), 'ignored'
+          FROM generate_series(1, %d) AS n;
+        SELECT count(*) FROM hookonce_forward('stripe', 'billing', ARRAY(SELECT event_id FROM webhook_inbox),
+                                              '[{"sink": "billing", "related": "body:customer"}]');
+        UPDATE hookonce_queue SET (available_at, waiting_since) = (SELECT at, at FROM (SELECT now() - interval '1 day' + message_id * interval '100 ms') AS t (at))"""
+
+    def pages_for_a_claim(self, customer, queued):
+        """Other customers' new events arrive while the first 100 are sent. Returns the median of the claims."""
+        self.db = hook.Database()
+        self.addCleanup(self.db.close)
+        session = postgres.Connection(self.db.url)
+
+        def answer(request):
+            with route.lock:
+                count = len(route.requests)
+                if count >= 100:
+                    session.run("UPDATE hookonce_sinks SET paused_at = now()")
+            if count % 10 == 0:
+                self.cgi(hook.event("evt_new_%d" % count, "a.b", {"customer": "cus_new_%d" % count}))
+            return 200
+        route = receiver.Route(answer)
+        self.addCleanup(route.close)
+        self.write_conf(hook.ENDPOINT, "forward = " + route.url)
+        self.db.sql(self.QUEUE % (customer, queued))
+        self.db.sql("VACUUM hookonce_queue")
+        statements = plans.during(self.db, lambda: self.hookonce("dispatch", "--drain"))
+        self.assertTrue(any(b"evt_new" in request.body for request in route.requests))
+        claims = [plan["Plan"] for plan in statements if "leased AS" in plan["Query Text"] and plan["Plan"]["Actual Rows"]]
+        return statistics.median(plans.buffers_of(plan) / plan["Actual Rows"] for plan in claims)
+
+    def assertFlat(self, customer):
+        few, many = (self.pages_for_a_claim(customer, queued) for queued in (1000, 20000))
+        print("pages for each claimed forward: %.0f with 1,000 queued, and %.0f with 20,000" % (few, many))
+        self.assertLess(many, 2 * few)
+
+    def test_a_backlog_of_many_customers(self):
+        self.assertFlat("n")
+
+    def test_one_customers_series(self):
+        self.assertFlat("1")
