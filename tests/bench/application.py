@@ -26,8 +26,8 @@ PG_BOSS = "pg-boss@12.45.0"
 ROUTES = {"hookonce": [PG], "hookonce_once": [PG], "pg-boss": [PG, PG_BOSS], "pg-boss-single": [PG, PG_BOSS],
           "dbos": [PG, "@dbos-inc/dbos-sdk@4.27.6", "@dbos-inc/knex-datasource@4.5.13", "knex@3.3.0"], "no-queue": [PG]}
 # The cases in which hookonce is in front of the application: their route, and their forward's further keys.
-FORWARDED = {"hookonce": ("hookonce", ""), "hookonce-16": ("hookonce", "concurrency = 16"), "hookonce-1": ("hookonce", "concurrency = 1"),
-             "hookonce_once": ("hookonce_once", "")}
+FORWARDED = {"hookonce": ("hookonce", "concurrency = unrelated"), "hookonce-16": ("hookonce", "concurrency = 16"), "hookonce-1": ("hookonce", "concurrency = 1"),
+             "hookonce_once": ("hookonce_once", "concurrency = unrelated")}
 CASES = *FORWARDED, *(route for route in ROUTES if route not in FORWARDED)
 # effects has no unique key, so that a second effect shows.
 TABLES = ("CREATE TABLE seen (id text PRIMARY KEY);"
