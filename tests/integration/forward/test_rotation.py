@@ -209,8 +209,8 @@ class Marks(Rotation):
             self.write_conf(BY_HAND % (NEW, OLD))
             self.assertTrue(self.accepts(OLD))
 
-    def test_an_error_or_another_endpoint_ends_no_mark(self):
-        for conf in (BY_HAND % (NEW, "env:UNSET"), BY_HAND % ("env:UNSET", OLD), BY_HAND.replace("old_secret", "old_secert") % (NEW, OLD),
+    def test_an_error_another_value_or_another_endpoint_ends_no_mark(self):
+        for conf in (BY_HAND % (NEW, "env:UNSET"), BY_HAND % (NEW, TYPO), BY_HAND % ("env:UNSET", OLD), BY_HAND.replace("old_secret", "old_secert") % (NEW, OLD),
                      hook.ENDPOINT.replace("endpoint billing", "endpoint bill")):
             self.write_conf(conf)
             for command in "config", "status":
