@@ -31,7 +31,13 @@ static bool would_be_stored(const struct spool_witnesses *w, struct spool_record
     return status == ST_OK && r.result.outcome != OUTCOME_DUPLICATE;
 }
 
-static bool is_witness(const struct spool_witnesses *w, const struct spool_entry *entry)
+struct search {
+    const char *endpoint; /* only its files are candidates; NULL: any */
+    bool has_tried;
+};
+
+static bool is_witness(const struct spool_witnesses *w, struct search *s,
+                       const struct spool_entry *entry)
 {
     SCOPED(buf) content = BUF(SPOOL_FILE_MAX);
     SCOPED(spool_record) record = {0};
@@ -39,8 +45,10 @@ static bool is_witness(const struct spool_witnesses *w, const struct spool_entry
 
     if (spool_read(w->spool, entry, &content) != ST_OK ||
         spool_record_parse(&content, &record) != RECORD_OK ||
-        !spool_site_owns(w->conf, record.site))
+        !spool_site_owns(w->conf, record.site) ||
+        (s->endpoint != NULL && strcmp(record.endpoint, s->endpoint) != 0))
         return false;
+    s->has_tried = true;
     e = conf_endpoint(w->conf, record.endpoint);
     return e != NULL && e->wrong == NULL &&
            strcmp(e->policy.scheme->provider, record.provider) == 0 &&
@@ -49,20 +57,29 @@ static bool is_witness(const struct spool_witnesses *w, const struct spool_entry
 
 /* The last file comes first, because neighbours often fail for the same reason. The search then
  * goes on from a random place, so that slow failures cannot hide a witness from every search. */
-bool spool_witness_find(const struct spool_witnesses *w)
+static bool search(const struct spool_witnesses *w, struct search *s)
 {
     const int64_t until = clock_ms() + w->ms;
     const size_t others = w->count - 1, start = (uint32_t)random_bits();
 
     if (w->count == 0)
         return false;
-    if (is_witness(w, &w->files[others]))
+    if (is_witness(w, s, &w->files[others]))
         return true;
     for (size_t i = 0; i < others && !stop_requested(); i++) {
-        if (is_witness(w, &w->files[(start + i) % others]))
+        if (is_witness(w, s, &w->files[(start + i) % others]))
             return true;
         if (clock_left(until) == 0)
             break;
     }
     return false;
+}
+
+bool spool_witness_find(const struct spool_witnesses *w)
+{
+    struct search preferred = {w->endpoint, false}, any = {NULL, false};
+
+    if (w->endpoint != NULL && search(w, &preferred))
+        return true;
+    return !preferred.has_tried && search(w, &any);
 }

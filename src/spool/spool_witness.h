@@ -17,6 +17,9 @@ struct spool_witnesses {
     const struct spool_entry *files; /* the candidates */
     size_t count;
     int ms; /* the time for one candidate; a search that has taken longer ends after two */
+    /* If any candidate is of this endpoint, only those count, because another endpoint's event may
+     * not need the table that is locked. May be NULL. */
+    const char *endpoint;
 };
 
 /* Returns whether a witness was found in time. */

@@ -86,6 +86,15 @@ class Database(Failing):
         self.assertEqual((self.stored(), self.db.count("webhook_inbox", "deliveries = 1")), (["g1", "g2", "g3"], 3))
         self.assertKept([])
 
+    def test_another_endpoints_file_does_not_excuse_a_timeout(self):
+        self.spool_events("g1", "g2", github=FORWARD, stripe="spool = on")
+        body = hook.event("evt_1", "a.b", {})
+        self.send((hook.signed(body, path="/stripe"), body))
+        files = self.files()
+        self.on_insert(FAILURES[0], table="outbox")
+        self.drain(github=FORWARD, stripe="spool = on")
+        self.assertKept(files)
+
     @hook.slow
     def test_a_locked_table(self):
         self.spool_events("g1", "g2", github=FORWARD)
