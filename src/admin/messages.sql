@@ -69,14 +69,14 @@ coalesce((SELECT s.name FROM hookonce_sinks AS s WHERE s.name = o.sink || '/' ||
          o.sink)
 
 -- name: forwards_probably_applied
--- A part: a relation of the dead letters that got an unconfirmed success from a route which had never confirmed their type.
+-- A part: a relation of the failed forwards that got an unconfirmed success from a route which had never confirmed their type.
 -- Such a route probably handles that type without the library. A confirmation that came later shows only that the route has
--- been changed since. No index finds the confirmations, so they are read in one pass, and only if there are such dead letters.
+-- been changed since. No index finds the confirmations, so they are read in one pass, and only if there are such forwards.
 (WITH unconfirmed AS MATERIALIZED (
    SELECT o.id, o.sink, o.source_event_id, o.event_type, :forward_destination AS destination, q.unconfirmed_at[1] AS at
      FROM hookonce_queue AS q, LATERAL (SELECT id, sink, source_endpoint, source_event_id, event_type FROM outbox
                                          WHERE id = q.message_id AND sink IS NOT NULL OFFSET 0) AS o
-    WHERE q.state = 'dead' AND q.attempts > 0 AND q.unconfirmed_at <> '{}'
+    WHERE q.state IN ('dead', 'retrying') AND q.attempts > 0 AND q.unconfirmed_at <> '{}'
  ), confirmed AS MATERIALIZED (
    SELECT :forward_destination AS destination, o.event_type, o.since
      FROM (SELECT m.sink, m.source_endpoint, m.event_type, min(coalesce(mark.at, m.confirmed_at)) AS since

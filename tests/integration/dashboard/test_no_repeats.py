@@ -168,7 +168,7 @@ class SkippedReplay(Case):
     def test_the_migration_corrects_a_replay_that_is_already_skipped(self) -> None:
         delivery = self.db.sql(self.DELIVERY)
         self.receive("evt_never")
-        self.db.sql("DROP TRIGGER hookonce_forward_reverted ON outbox")
+        self.db.sql("DROP FUNCTION hookonce_forward_reverted CASCADE")
         self.cli("replay", "evt_1", "--yes")
         self.cli("forward", "skip", "--forward", "app", "--yes")
         self.db.sql("DELETE FROM hookonce_versions WHERE version > 54")
@@ -220,6 +220,11 @@ class Unconfirmed(Case):
                     self.assertRegex(notes, self.NAMED)
                     self.assertRegex(out, r"\b1 ")
                 self.assertEqual(self.send(succeed), ["evt_checkout"])
+
+    def test_one_that_is_still_retrying_is_left_out_too(self) -> None:
+        self.db.sql("UPDATE hookonce_queue SET state = 'retrying', available_at = now() + interval '1 h'")
+        self.assertRegex(self.cli("retry", "--yes")[1], self.NAMED)
+        self.assertEqual(self.send(), ["evt_checkout"])
 
     def test_ids_from_a_pipe_are_a_filter(self) -> None:
         self.assertRegex(self.cli("retry", "-", "--yes", stdin=b"evt_refund\nevt_checkout\n")[1], self.NAMED)

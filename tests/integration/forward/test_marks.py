@@ -112,7 +112,7 @@ class Keys(Marks):
         for change in lambda key: key[:-1], lambda key: key + "0", lambda key: "x " + key, lambda key: "0" * 64:
             self.assertEqual(self.attempt(echo(change=change)), 1)
             self.assertIn("wrong key", self.db.one("SELECT last_error FROM hookonce_forwards WHERE state = 'failing'"))
-            self.cli("retry", "--yes")
+            self.cli("retry", "evt_1", "--yes")
 
     @hook.slow
     def test_command(self):

@@ -300,6 +300,15 @@ class History(CheckedSite):
             app.unconfirmed.clear()
         self.run(*args)
 
+    def retry_left_out(self, deliveries):
+        """A filter leaves out the unconfirmed successes that are probably applied. The operator then gives their ids."""
+        if "excluded: unconfirmed" not in self.printed():
+            return
+        failed = self.db.sql("SELECT idempotency_key FROM hookonce_queue JOIN outbox ON id = message_id"
+                             " WHERE state IN ('retrying', 'dead') AND unconfirmed_at <> '{}'")
+        keys = [key for app, event in deliveries if app in self.routes for key in self.selector(app, event) if (key,) in failed]
+        self.operate("outbox", "retry", *keys, "--yes")
+
     def edited(self):
         return [app for app in self.subscribers if self.filters[app.sink] != MESSAGE_TYPES]
 
@@ -370,6 +379,7 @@ class History(CheckedSite):
         """Runs a retry that concerns no other deliveries than these. Only their destinations may lose a stop."""
         failed = [(app, event) for app, event in deliveries if app.unfinished[event] in states]
         self.operate("outbox", "retry", *args, "--yes")
+        self.retry_left_out(failed)
         for app, event in deliveries:
             app.unfiltered.add(event)
             app.schedule.restart(event, self.clock.now(), surely=(app, event) in failed)
@@ -410,6 +420,7 @@ class History(CheckedSite):
     def resend(self, app, *period):
         unfinished = list(app.unfinished)
         self.operate("outbox", "replay", "--sink", app.name, *period, "--yes")
+        self.retry_left_out([(app, event) for event in unfinished])
         app.model.resend(unfinished)
         self.yield_to_leases(app, app.model.arrivals)
         for event in app.model.arrivals:
