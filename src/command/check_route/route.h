@@ -16,7 +16,7 @@ struct route_options {
 };
 
 /* Which events the forward sends at the same time. Without a forward, that is not known, and
- * the route is judged as for concurrency = unrelated. */
+ * the route is evaluated as for concurrency = unrelated. */
 enum route_overlap { OVERLAP_NONE, OVERLAP_UNRELATED, OVERLAP_ANY };
 
 /* Releasing a zeroed struct is legal. */

@@ -16,6 +16,7 @@ from marking_route import Route
 from receiver import KEY
 
 CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair", "two events", "two customers", "burst"]
+EFFECTS = 24  # of a whole check
 LINE = "    concurrency = unrelated"
 SAMPLE = "stripe", "checkout.session.completed"
 
@@ -49,7 +50,7 @@ class CheckRoute(Forward):
 class Basics(CheckRoute):
     def test_a_correct_route(self):
         self.assertEqual((self.check(Route), self.proven), ({}, True))
-        self.assertEqual(len(set(self.route.effects.read_text().split())), 6)
+        self.assertEqual(len(set(self.route.effects.read_text().split())), EFFECTS)
 
     def test_without_a_count_nothing_is_proven(self):
         self.assertEqual((self.check(Route, count=False), self.proven), ({}, False))
@@ -325,7 +326,7 @@ class TwoEvents(CheckRoute):
 
     def test_a_correct_route_is_told_how_to_get_more_events(self):
         for key, endpoint, last in (("", "", LINE), ("concurrency = 1", "", LINE), ("concurrency = unrelated", "", "exactly once"),
-                                    ("", "related = off", "related, and run this check again")):
+                                    ("", "related = off", "concurrency = 1, and run this check again")):
             self.forward(key, endpoint=endpoint)
             self.check(Overlapping)
             self.assertIn(last, self.printed.splitlines()[-1])
@@ -340,7 +341,7 @@ class TwoEvents(CheckRoute):
             def transaction(self, request, key):
                 return 500 if json.loads(request.body)["id"].endswith("n3") else super().transaction(request, key)
         self.assertEqual((self.check(Deadlock), self.proven), ({}, True))
-        self.assertEqual(len(self.route.effects.read_text().split()), 6)
+        self.assertEqual(len(self.route.effects.read_text().split()), EFFECTS)
         self.assertIn(self.route.failed.headers["Hookonce-Key"], self.route.marks)
         self.assertFailsOnly(Broken, "two events", "the route failed.*500")
 
@@ -386,6 +387,10 @@ class TwoCustomers(CheckRoute):
         self.forward("concurrency = unrelated")
         problems = self.check(self.recomputing("n2", "n3", "n5", "n6"))
         self.assertRegex(problems["two customers"], r"^FAILED .*\+1 instead of \+2")
+
+    def test_a_rare_overlap_is_found(self):
+        self.assertRegex(self.check(self.recomputing("n16", "n17"))["two customers"], r"^warning .*\+1 instead of \+2")
+        self.assertNotIn(LINE, self.printed)
 
     def test_the_line_needs_a_right_count(self):
         """Each route has a total for each customer, but only the first one recomputes it."""
@@ -520,7 +525,7 @@ class Bursts(CheckRoute):
 
         class Wedged(Route):
             def trial(self, request, key):
-                return 500 if len(self.marks) == 6 else super().trial(request, key)
+                return 500 if len(self.marks) == EFFECTS else super().trial(request, key)
         for status in 500, 503:
             self.assertRegex(self.check(self.crowded(16, lambda request: status))["burst"], "^warning .*1 of 16 .*send fewer at once")
         self.assertFailsOnly(Wedged, "burst", "16 of 16 .*not recovered.*concurrency = 1")
@@ -541,7 +546,7 @@ class Bursts(CheckRoute):
             trials = itertools.count()
 
             def trial(self, request, key):
-                return 500 if len(self.marks) == 6 and next(self.trials) >= 2 else super().trial(request, key)
+                return 500 if len(self.marks) == EFFECTS and next(self.trials) >= 2 else super().trial(request, key)
         self.assertRegex(self.check(TakesTwo, *self.TWO_CUSTOMERS)["burst"], "^warning .*cannot take 16 events at once")
 
     def test_an_order_that_keeps_the_burst_apart(self):
