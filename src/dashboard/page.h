@@ -19,10 +19,9 @@
 
 /* What submission.c knows about a posted form. */
 struct submission {
-    char origin[65];     /* the digest of the form that began the action, in hexadecimal */
-    char ticket[65];     /* the digest of origin; "": the form has none */
-    bool tried;          /* to use up the ticket */
-    bool is_first;       /* this request has used it up */
+    char ticket[65]; /* the digest of the form that began the action, in hexadecimal; "": none */
+    bool tried;      /* to use up the ticket */
+    bool is_first;   /* this request has used it up */
     enum status failure; /* of that try */
 };
 
