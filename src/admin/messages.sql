@@ -77,6 +77,8 @@ coalesce((SELECT s.name FROM hookonce_sinks AS s WHERE s.name = o.sink || '/' ||
      FROM hookonce_queue AS q, LATERAL (SELECT id, sink, source_endpoint, source_event_id, event_type FROM outbox
                                          WHERE id = q.message_id AND sink IS NOT NULL OFFSET 0) AS o
     WHERE q.state IN ('dead', 'retrying') AND q.attempts > 0 AND q.unconfirmed_at <> '{}'
+      -- A wrong text that is still being retried may be the route's way to report a failure.
+      AND (q.state = 'dead' OR (SELECT s.confirmed FROM hookonce_sinks AS s WHERE s.name = q.sink))
  ), confirmed AS MATERIALIZED (
    SELECT :forward_destination AS destination, o.event_type, o.since
      FROM (SELECT m.sink, m.source_endpoint, m.event_type, min(coalesce(mark.at, m.confirmed_at)) AS since
