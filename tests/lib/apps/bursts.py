@@ -204,6 +204,6 @@ class Burst(hook.Case):
         return self.errors_of(application, "through hookonce")
 
     def errors_with_once(self, application):
-        self.send_through_hookonce(application)
+        self.send_through_hookonce(application, "concurrency = unrelated")
         self.assertEqual(self.db.count("outbox", "confirmed_at IS NULL"), 0)
         return self.errors_of(application, "with once()")
