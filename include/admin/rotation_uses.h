@@ -8,10 +8,9 @@
 #include "postgres/db.h"
 
 struct rotation_uses {
-    int64_t with_new;      /* the events that the new secret has verified */
-    int64_t with_old;      /* those that only an old one has verified */
-    int64_t first_old_age; /* in seconds, if with_old is not 0 */
-    int64_t last_old_age;
+    int64_t with_new;     /* the events that the new secret has verified */
+    int64_t with_old;     /* those that only an old one has verified */
+    int64_t last_old_age; /* in seconds, if with_old is not 0 */
 };
 
 /* The endpoint's rotation must have an id, and the role must be able to read requests. */

@@ -1,5 +1,5 @@
--- Counts the events that the new and the old secrets of a rotation have verified, with the ages of the old secrets' first and
--- last event. Events that hookonce has signed itself say nothing about the provider. The two limits bound the cost on a busy site.
+-- Counts the events that the new and the old secrets of a rotation have verified, with the age of the old secrets' last
+-- event. Events that hookonce has signed itself say nothing about the provider. The two limits bound the cost on a busy site.
 WITH latest AS (
   SELECT extract(epoch FROM now() - w.received_at)::bigint AS age,
          w.request -> 'rotation_new' = to_jsonb($rotation::integer) AS is_new,
@@ -9,6 +9,5 @@ WITH latest AS (
    ORDER BY w.received_at DESC
    LIMIT 10000
 )
-SELECT count(*) FILTER (WHERE is_new), count(*) FILTER (WHERE is_old),
-       coalesce(max(age) FILTER (WHERE is_old), 0), coalesce(min(age) FILTER (WHERE is_old), 0)
+SELECT count(*) FILTER (WHERE is_new), count(*) FILTER (WHERE is_old), coalesce(min(age) FILTER (WHERE is_old), 0)
   FROM latest

@@ -18,7 +18,6 @@ from forward_case import STRIPE, Forward, event
 
 OLD, NEW, TYPO = hook.SECRET, "whsec_the_new_secret", "whsec_the_new_secrte"
 BY_HAND = "[endpoint billing]\npath = " + hook.PATH + "\nprovider = stripe\nforward = off\nsecret = %s\nold_secret = %s"
-REMINDER = "still has an old secret"
 
 
 def stripe_signed(request, secret):
@@ -71,11 +70,10 @@ class Rotation(Forward):
         found = json.loads(self.hookonce("status", "--json", code=None, **env).stdout)["findings"]
         return [finding for finding in found if finding["code"] == "rotation_unfinished"]
 
-    def assertFinding(self, severity, words, **env):
+    def assertFinding(self, severity, **env):
         finding, = self.findings(**env)
-        self.assertEqual("--revoke" in finding["advice"], words == REMINDER, finding)
         self.assertEqual((finding["subject"], finding["severity"]), ("billing", severity), finding)
-        self.assertIn(words, finding["error"])
+        self.assertIn("rotate billing --revoke", finding["advice"])
 
     def revoke(self):
         return self.hookonce("rotate", "billing", "--revoke", "--yes")
@@ -146,42 +144,15 @@ class Finding(Rotation):
 
     def test_a_reminder_becomes_a_warning(self):
         self.rotate()
-        self.assertFinding("ok", REMINDER)
-        self.post(OLD)
-        self.post(NEW)
+        self.assertFinding("ok")
         for days, severity in (6, "ok"), (8, "warning"):
             os.utime(self.conf, 2 * (time.time() - days * 86400,))
-            self.assertFinding(severity, REMINDER)
-
-    def test_a_mistyped_secret_is_reported_and_can_be_corrected(self):
-        self.rotate(TYPO)
-        self.assertEqual((self.post(OLD, NEW), self.post(TYPO, event_type="hookonce.selftest")), (200, 200))
-        self.assertFinding("ok", "mistyped")
-        self.db.sql("UPDATE webhook_inbox SET received_at = received_at - interval '15 minutes'")
-        self.assertFinding("warning", "mistyped")
-        self.rotate(NEW)
-        self.assertFinding("ok", REMINDER)
-        self.assertTrue(self.accepts(OLD))
-        self.revoke()
-        self.assertEqual([self.accepts(secret) for secret in (OLD, TYPO, NEW)], [False, False, True])
-
-    def test_a_role_that_cannot_read_requests(self):
-        self.rotate()
-        self.post(OLD)
-        conf = pathlib.Path(self.conf)
-        text = conf.read_text()
-        for kind, words in ("role", "mistyped"), ("monitor", REMINDER):
-            role = self.role()[1]
-            self.grant(role, kind)
-            conf.write_text(text.replace("user=postgres", "user=" + role))
-            self.assertFinding("ok", words)
+            self.assertFinding(severity)
 
     def test_a_check_that_cannot_read_the_secrets(self):
         self.write_conf(BY_HAND % ("env:A", "env:B"))
-        self.env.update(A=NEW, B=OLD)
-        self.post(OLD)
-        self.assertFinding("ok", "mistyped")
-        self.assertFinding("ok", REMINDER, A="", B="")
+        self.assertFinding("ok", A=NEW, B=OLD)
+        self.assertFinding("ok")
 
 
 class Marks(Rotation):
@@ -292,6 +263,16 @@ class Command(Rotation):
         self.assertAsks("Only the old one: 1.\nThe old secret was last needed 2h", "--secret", "env:GIVEN", GIVEN=NEW)
         self.assertAsks("No event has used the new secret", "--secret", "env:GIVEN", GIVEN=TYPO)
         self.assertIn("Only the old one: 1.", self.revoke().stdout)
+
+    def test_revoke_shows_a_mistyped_secret(self):
+        self.write_conf(hook.ENDPOINT)
+        self.rotate(TYPO)
+        self.assertEqual((self.post(OLD, NEW), self.post(TYPO, event_type="hookonce.selftest")), (200, 200))
+        self.assertAsks("matched the new secret: 0. Only the old one: 1.")
+        self.rotate(NEW)
+        self.assertTrue(self.accepts(OLD))
+        self.revoke()
+        self.assertEqual([self.accepts(secret) for secret in (OLD, TYPO, NEW)], [False, False, True])
 
     def test_revoke_takes_the_answer_from_a_terminal(self):
         self.write_conf(hook.ENDPOINT)

@@ -621,8 +621,7 @@ def sink_paused(t):
 @scenario
 def rotation_unfinished(t):
     t.hookonce("rotate", "billing", "--secret", "env:NEW", NEW="whsec_mistyped")
-    t.pay()
-    t.db.sql("UPDATE webhook_inbox SET received_at = received_at - interval '15 minutes'")
+    os.utime(t.conf, 2 * (time.time() - 8 * 86400,))
     yield "warning"
     yield t.hookonce("rotate", "billing", "--revoke", "--yes", "--secret", "env:OLD", OLD=hook.SECRET)
 

@@ -201,5 +201,6 @@ class Case(dashboard_case.Program):
         with open(self.conf) as conf, tempfile.NamedTemporaryFile("w") as copy:
             copy.write(conf.read().replace(self.db.url, env["DATABASE_URL"]))
             copy.flush()
+            os.utime(copy.name, 2 * (os.stat(self.conf).st_mtime,))
             self.ok("page", "--config", copy.name)
             return self.findings("--config", copy.name)
