@@ -76,6 +76,17 @@ class NeverMatched(Case):
         self.assertSchedule("concurrency = 1")
 
     @hook.long
+    def test_a_filter_retries_it_until_it_is_a_dead_letter(self) -> None:
+        self.configure("success_text = OK")
+        self.forward("evt_1", b"ERROR")
+        self.hookonce("retry", "--yes")
+        self.drain_queue()
+        self.assertEqual(len(self.app.requests), 2)
+        self.retry(3)
+        self.assertIn("1 excluded: unconfirmed", self.hookonce("retry", "--yes", code=None).stderr)
+        self.assertEqual(self.db.one("SELECT state FROM hookonce_queue"), "dead")
+
+    @hook.long
     def test_other_failures_do_not_count(self) -> None:
         self.configure("success_text = OK")
         self.forward("evt_1", b"ok")
