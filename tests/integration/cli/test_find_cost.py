@@ -46,6 +46,13 @@ class Cost(cli_case.HandsCase):
             self.assertIn("evt_777 ", self.ok("find", "order_777"))
             self.assertEqual(self.db.count("webhook_inbox", INDEXED), steps * STEP)
 
+    def test_the_quick_test_for_an_address_passes_every_spelling(self):
+        spellings = ["J.SMITH@EXAMPLE.COM", "j.sm%69th%40example.com", "j&#46;smith&#64;example.com", "ü@example.com"]
+        self.db.sql(insert(len(spellings), payload="jsonb_build_object('to', ('{%s}'::text[])[n])" % ",".join(spellings)))
+        for address, expected in ("j.Smith@example.com", ["evt_1", "evt_2", "evt_3"]), ("ü@example.com", ["evt_4"]):
+            self.db.sql("TRUNCATE hookonce_index")
+            self.assertCountEqual([row["event_id"] for row in json.loads(self.ok("list", "--json", "--search", address))], expected)
+
     def test_find_leaves_the_index_to_another_writer(self):
         self.store(9)
         self.db.sql("SELECT pg_advisory_lock(7309471202)")
