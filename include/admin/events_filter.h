@@ -28,7 +28,8 @@ struct events_filter {
     const char *until_id; /* a cursor: also the events at until whose id is smaller */
     /* Conditions on the request, separated by newlines. events_filter_add_when writes them. */
     char when[EVENTS_WHEN_MAX];
-    /* The keys that events_search has found. Without them, a word matches nothing. */
+    /* The keys that a search has found; no other event matches. Without them, a word matches
+     * nothing. */
     const char *found;
     /* The customers whose address the word is. events_search looks them up if this is NULL. */
     const char *customers;

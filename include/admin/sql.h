@@ -28,7 +28,9 @@ enum status sql_query(struct db *db, const char *sql, const struct db_params *pa
                       struct db_rows **rows) MUST_CHECK;
 enum status sql_count(struct db *db, const char *sql, const struct db_params *params,
                       int64_t *count) MUST_CHECK;
-/* As sql_count, with the extra parts of sql_expand. */
+/* The same with the extra parts of sql_expand. */
+enum status sql_query_with(struct db *db, const struct sql_part *extra, const char *sql,
+                           const struct db_params *params, struct db_rows **rows) MUST_CHECK;
 enum status sql_count_with(struct db *db, const struct sql_part *extra, const char *sql,
                            const struct db_params *params, int64_t *count) MUST_CHECK;
 /* As sql_query, but discards the rows. */

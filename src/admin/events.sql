@@ -9,7 +9,7 @@
 --   candidates_by_queue      the filters ask for a cause, or unfinished events     all unfinished work
 --   candidates_by_attempts   they ask for failing events, and there are few        attempted forwards, unprocessed receipts
 --   candidates_by_failures   they ask for events that have failed at some time     the receipts with a recorded failure
---   candidates_by_search     they have a word to search for                        the receipts that the search has found
+--   candidates_by_search     they have a word, or conditions that few events meet  the receipts that the search has found
 --   candidates_by_outcome    they ask for finished events                          the receipts that no forward rules out
 --   candidates_of_both       they ask for finished and unfinished events           those by outcome and those by queue
 --
@@ -244,9 +244,15 @@ SELECT count(*)
 -- include: events_with
 SELECT count(*) FROM matching
 
+-- name: events_collect
+-- with: events_paged $earlier
+-- As events_count, but also returns the keys of these events, together with the keys $earlier.
+-- include: events_with
+SELECT count(*), array_agg(:event_key) || $earlier::text[] FROM matching
+
 -- name: events_count_in_scope
 -- with: filters $most
--- The same without the look-ups, for filters that need only the receipt.
+-- As events_count without the look-ups, for filters that need only the receipt.
 SELECT count(*) FROM (SELECT FROM webhook_inbox WHERE :event_scope LIMIT $most) AS found
 
 

@@ -98,9 +98,7 @@ const char *events_format_time(int64_t time, char out[EVENTS_TIME_MAX])
 
 static const char *found_keys(const struct events_filter *filter)
 {
-    if (filter->word == NULL)
-        return NULL;
-    return filter->found != NULL ? filter->found : "{}";
+    return filter->word != NULL && filter->found == NULL ? "{}" : filter->found;
 }
 
 struct filters_values events_bind(const struct events_filter *filter, char *period)

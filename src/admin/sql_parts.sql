@@ -280,7 +280,12 @@ left(md5(:message_error_source), 8)
 
 -- name: type_pattern
 -- with: filters
+-- $type as a pattern for LIKE.
 replace(replace(replace(replace($type, '\', '\\'), '%', '\%'), '_', '\_'), '*', '%')
+
+-- name: like_pattern
+-- The same for the column "pattern".
+replace(replace(replace(replace(pattern, '\', '\\'), '%', '\%'), '_', '\_'), '*', '%')
 
 -- name: is_wanted_forward
 -- with: filters
@@ -300,17 +305,23 @@ replace(replace(replace(replace($type, '\', '\\'), '%', '\%'), '_', '\_'), '*', 
 -- compares the two. Without conditions, PostgreSQL drops the subquery before it checks privileges, so the monitoring role can
 -- still list events.
 ($conditions::text IS NULL
- OR (SELECT NOT EXISTS (
-            SELECT FROM jsonb_each((
-                   SELECT jsonb_object_agg(place, patterns)
-                     FROM (SELECT split_part(line, ' ', 1), jsonb_agg(substr(line, strpos(line, ' ') + 1))
-                             FROM unnest(string_to_array($conditions, E'\n')) AS line GROUP BY 1) AS given (place, patterns)
-                   )) AS c (place, patterns)
-             WHERE NOT CASE WHEN starts_with(c.place, 'body:')
-                            THEN hookonce_matches(stored.payload #>> hookonce_steps(substr(c.place, 6)), c.patterns)
-                                 OR EXISTS (SELECT FROM hookonce_values(stored.payload, hookonce_steps(substr(c.place, 6))) AS v (value)
-                                             WHERE hookonce_matches(v.value, c.patterns))
-                            ELSE hookonce_matches(hookonce_place(c.place, stored.payload, stored.request), c.patterns) END)
+ OR (WITH conditions AS MATERIALIZED (
+         SELECT place, hookonce_steps(substr(place, 6)) AS steps, array_agg(:like_pattern) AS patterns
+           FROM unnest(string_to_array($conditions, E'\n')) AS line,
+                split_part(line, ' ', 1) AS place, substr(line, length(place) + 2) AS pattern
+          GROUP BY place)
+     SELECT NOT EXISTS (
+            SELECT FROM conditions AS c
+             WHERE CASE WHEN starts_with(c.place, 'body:')
+                        THEN (SELECT whole.body #>> c.steps LIKE ANY (c.patterns)
+                                     -- Only a list on the path can give it further values.
+                                     OR EXISTS (SELECT FROM generate_series(0, cardinality(c.steps)) AS depth
+                                                 WHERE jsonb_typeof(whole.body #> c.steps[1:(depth)]) = 'array')
+                                        AND EXISTS (SELECT FROM hookonce_values(whole.body, c.steps) AS v (value)
+                                                     WHERE v.value LIKE ANY (c.patterns))
+                                -- The empty path decompresses the payload once.
+                                FROM (SELECT stored.payload #> '{}' OFFSET 0) AS whole (body))
+                        ELSE hookonce_place(c.place, stored.payload, stored.request) LIKE ANY (c.patterns) END IS NOT TRUE)
        FROM (SELECT provider, endpoint, event_id) AS wanted, webhook_inbox AS stored
       WHERE (stored.provider, stored.endpoint, stored.event_id) = (wanted.provider, wanted.endpoint, wanted.event_id)) IS TRUE)
 

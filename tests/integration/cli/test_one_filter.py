@@ -167,6 +167,7 @@ class Examples(Case):
         self.db.sql("""UPDATE webhook_inbox SET request = '{"headers": {"x-shop": "eu"}, "query": {"v": "2"}}' WHERE event_id = 'evt_1'""")
         for place, pattern, expected in (("body:status", "paid", 1), ("body:status", "PAID", 0), ("body:status", "*", 2), ("body:none", "*", 0), ("body:n", "1", 1),
                                          ("body:n", "1.0", 1), ("body:n.a", "x", 1), ("body:n.-1.a", "x", 1), (r"body:a\.b", "true", 1), ("body:status", "pai_", 0),
+                                         ("body:status", "p%", 0), ("body:status", r"\paid", 0), ("body:n", "[1*", 1), ("header:x-none", "*", 0),
                                          ("header:x-shop", "e*", 1), ("query:v", "2", 1), ("body:status", "'; --", 0)):
             rule = json.dumps([{"sink": "new", "preview": True, "when": {place: [pattern]}}])
             forwarded = [row[0] for row in self.db.sql("SELECT hookonce_forward(provider, endpoint, ARRAY[event_id], $$%s$$) FROM webhook_inbox ORDER BY 1" % rule)]
@@ -174,6 +175,16 @@ class Examples(Case):
             if not pattern.startswith("'"):
                 self.assertEqual(self.listed("list", "--when", place + " " + pattern), forwarded, (place, pattern))
         self.assertEqual(self.listed("list", "--when", "header:X_Shop \t eu "), ["evt_1"])
+
+    def test_pages_of_events_that_meet_a_rare_condition(self):
+        """The newest events do not fill a page, so the list goes back in periods. Some of the events share a time."""
+        self.store([Event("evt_%d" % n, "books", "a.b", 1, {"rare": True}, {None: ("processed", None)}) for n in range(3, 9)])
+        self.db.sql("UPDATE webhook_inbox SET received_at = now() - substr(event_id, 5)::integer / 2 * interval '40 days' WHERE endpoint = 'books';"
+                    "INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload)"
+                    " SELECT 'stripe', 'books', n, 'a.b', '{}' FROM generate_series(1, 100) AS n")
+        pages = [self.hookonce("list", "--when", "body:rare true", "--json", "-n", "2", "--page", page).stdout for page in "1234"]
+        self.assertEqual([[row["event_id"] for row in json.loads(page)] for page in pages],
+                         [["evt_3", "evt_4"], ["evt_5", "evt_6"], ["evt_7", "evt_8"], []])
 
     def test_a_condition_limits_an_action_on_handlers(self):
         self.store([Event("evt_%d" % n, "books", "a.b", 1, {"n": n}, {None: ("dead-lettered", "broken")}) for n in (3, 4)])
