@@ -27,12 +27,13 @@ import hook  # noqa: E402
 import postgres  # noqa: E402
 import receiver  # noqa: E402
 
-# command: hookonce's arguments, or a path of the dashboard. floor: a script for psql. prepare: SQL that runs before each round, unmeasured.
+# command: hookonce's arguments, a path of the dashboard, or a SELECT. floor: a script for psql. prepare: SQL that runs before each round, unmeasured.
 # codes: the exit codes that mean success. A row that changes the site must undo that in prepare, because the site may be kept.
 Row = collections.namedtuple("Row", "command floor prepare codes", defaults=(None, None, (0,)))
 CONNECT = "SELECT count(*) FROM (SELECT FROM webhook_inbox ORDER BY received_at DESC LIMIT 50) AS newest"
 SCAN = "SELECT count(*) FROM webhook_inbox WHERE strpos(lower(payload::text), 'cus_c0000x12') > 0"
 SCAN_REQUESTS = "SELECT count(*) FROM webhook_inbox WHERE concat(payload, request, encode(raw_body, 'escape')) ~* 'c0000x12@example'"
+SCAN_PATH = "SELECT count(*) FROM webhook_inbox WHERE payload #>> '{data,object,customer}' = 'cus_C0000x12'"
 NO_INDEX = "TRUNCATE hookonce_index"
 # Saves the events of one customer the first time, and puts them back later.
 UNERASE = """SET session_replication_role = replica; SET client_min_messages = warning;
@@ -64,6 +65,7 @@ ROWS = [
     Row("list", CONNECT),
     Row("list --state ignored", INBOX_SCAN),
     Row("list --state paused", INBOX_SCAN),
+    Row("SELECT * FROM hookonce_receipts ORDER BY received_at DESC LIMIT 50", CONNECT),
 
     Row("export", COPY_RECEIPTS),
     Row("export --format jsonl", COPY_JOINED),
@@ -78,7 +80,8 @@ ROWS = [
     Row("find C0000x12@example.com", SCAN_REQUESTS, NO_INDEX),  # an address is also sought in the raw body and the headers
     Row("find invoice", SCAN, NO_INDEX),
     Row("list --search cus_C0000x12", SCAN, NO_INDEX),
-    Row("list --when 'body:data.object.customer cus_C0000x12'", SCAN),
+    Row("list --search C0000x12@example.com", SCAN, NO_INDEX),
+    Row("list --when 'body:data.object.customer cus_C0000x12'", SCAN_PATH),
     Row("list --forward stripe --state dead-lettered"),
     Row("retry --dry-run --processed --search cus_C0000x12", SCAN, NO_INDEX),
     Row("retry --dry-run --processed --type invoice.* --when 'body:data.object.customer cus_C0000x12'", SCAN),
@@ -193,6 +196,8 @@ class Site:
             request = hook.variables(method="GET", path=path, QUERY_STRING=query, REMOTE_USER="anna")
             response = hook.cgi(self.env, request, program=os.path.join(hook.BUILD, "hookonce-page.cgi"))
             assert response.status == 200, (command, response)
+        elif command.startswith("SELECT "):
+            self.psql(command)
         else:
             run = subprocess.run([hook.OPERATOR, *shlex.split(command)], env=self.env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
             assert run.returncode in codes, run

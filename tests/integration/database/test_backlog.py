@@ -21,6 +21,7 @@ QUEUE_ROWS = ("SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user
               " FROM pg_stat_user_tables AS t WHERE relname = 'hookonce_queue'")
 LOOKUPS = "SELECT sum(idx_scan) FROM pg_stat_user_tables"
 HISTORY_ROWS = "SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_user_tables WHERE relname IN ('webhook_inbox', 'outbox')"
+PAYLOAD_READS = "SELECT idx_scan FROM pg_stat_all_tables WHERE relid = (SELECT reltoastrelid FROM pg_class WHERE relname = 'webhook_inbox')"
 NUMBER = "substr(event_id, 5)::integer"
 # Gives the events every combination of a receipt's state with those of one or two forwards.
 MIX = """
@@ -208,6 +209,41 @@ class Backlog(hook.Case):
         before = self.site.counter(HISTORY_ROWS)
         self.assertEqual(self.db.count("hookonce_receipts", "processed_at IS NULL"), 4)
         self.assertLess(self.site.counter(HISTORY_ROWS) - before, 100)
+
+    def test_a_page_of_the_view_costs_a_page(self):
+        """The rows have a usual size and lie in no order, as after purge has freed space among them."""
+        self.site.grow(4)
+        self.site.grow_history(2000)
+        self.db.sql("UPDATE webhook_inbox SET payload = to_jsonb(repeat('x', 1500));"
+                    "CREATE INDEX shuffled ON webhook_inbox (md5(event_id)); CLUSTER webhook_inbox USING shuffled")
+        newest = ["evt_3", "evt_2", "evt_1", "evt_0", "old_1", "old_2"]
+        for prepare in "SELECT", "ANALYZE":
+            self.db.sql(prepare)
+            for rest, expected in (("ORDER BY received_at DESC LIMIT 6", newest),
+                                   ("WHERE received_at < now() - interval '15 hours' ORDER BY received_at DESC LIMIT 2", newest[4:])):
+                before = self.site.counter(HISTORY_ROWS)
+                self.assertEqual([row[3] for row in self.db.sql("SELECT * FROM hookonce_receipts " + rest)], expected)
+                self.assertLess(self.site.counter(HISTORY_ROWS) - before, 100, (prepare, rest))
+
+    def store_payloads(self, count):
+        """Gives each event a payload that is stored outside its row. Only the oldest is about Ann."""
+        self.site.grow_history(count)
+        self.db.sql("""ALTER TABLE webhook_inbox ALTER payload SET STORAGE EXTERNAL;
+            UPDATE webhook_inbox SET event_type = 'charge.failed', payload = jsonb_build_object('filler', repeat('x', 2500),
+                   'data', jsonb_build_object('object', jsonb_build_object('customer', 'cus_' || event_id)));
+            UPDATE webhook_inbox SET event_type = 'invoice.paid', payload = jsonb_set(payload, '{data,object,customer_email}', '"ann@example.com"')
+             WHERE event_id = 'old_%d'""" % count)
+
+    def test_a_condition_reads_each_payload_once(self):
+        self.store_payloads(300)
+        self.assertIn(self.cost("list -n 1 --when 'body:data.object.customer cus_old_300'", PAYLOAD_READS), range(300, 350))
+
+    def test_a_search_for_an_address_reads_each_payload_once(self):
+        self.store_payloads(300)
+        before = self.site.counter(PAYLOAD_READS)
+        self.db.sql("SELECT pg_advisory_lock(7309471202)")  # keeps the search from building its index
+        self.assertIn("old_300", self.output("list --search ann@example.com"))
+        self.assertIn(self.site.counter(PAYLOAD_READS) - before, range(300, 350))
 
     def exported(self, options):
         return [json.loads(line) for line in self.output("export " + options).splitlines()]

@@ -1,5 +1,6 @@
 """A site with a backlog of unsent forwards, and what its commands and pages cost the database."""
 import os
+import shlex
 import subprocess
 
 import hook
@@ -99,7 +100,7 @@ class BacklogSite:
             request = hook.variables(method="GET", path=path, QUERY_STRING=query, REMOTE_USER="anna")
             answer = hook.cgi(self.env, request, program=os.path.join(self.build, "hookonce-page.cgi"))
             return answer.status == 200, answer.body.decode()
-        done = subprocess.run([os.path.join(self.build, "hookonce"), *what.split()], env=self.env, capture_output=True, text=True,
+        done = subprocess.run([os.path.join(self.build, "hookonce"), *shlex.split(what)], env=self.env, capture_output=True, text=True,
                               timeout=hook.PATIENCE)
         has_findings = done.returncode in (1, 2) and not done.stderr
         return done.returncode == 0 or has_findings, done.stdout + done.stderr
