@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import re
 import sys
 from typing import TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Generator, TypeVar
 
@@ -132,6 +133,7 @@ def _guarded_connection(base: Any) -> Any:
 
 class _Base(Transaction):
     integrity_error = IntegrityError
+    takes_scripts = True
 
     def __init__(self, forward: Forward, db: Any, work: Callable[[Any], Any]) -> None:
         if db.info.transaction_status not in (TransactionStatus.IDLE, TransactionStatus.UNKNOWN):
@@ -152,9 +154,9 @@ class _Base(Transaction):
     async def call(self) -> object:
         return self._work(self.handle)
 
-    def query(self, sql: str) -> tuple[bytes, list[str] | None]:
-        sql, parameters = self.positional(sql)
-        return sql.encode(), parameters
+    def query(self, sql: str) -> bytes:
+        """A script cannot have parameters. Forward has checked that the key is only hex digits."""
+        return re.sub(r":(\w+)", lambda name: f"'{self.ids[name[1]]}'", sql).encode()
 
 
 class _Transaction(_Base):
@@ -165,7 +167,9 @@ class _Transaction(_Base):
 
     async def execute(self, sql: str) -> Rows:
         with Cursor(self.db, row_factory=tuple_row) as cursor:
-            cursor.execute(*self.query(sql), prepare=False)
+            cursor.execute(self.query(sql), prepare=False)
+            while cursor.nextset():
+                pass
             return cursor.fetchall() if cursor.description else [()] * cursor.rowcount
 
 
@@ -177,7 +181,9 @@ class _AsyncTransaction(_Base):
 
     async def execute(self, sql: str) -> Rows:
         async with AsyncCursor(self.db, row_factory=tuple_row) as cursor:
-            await cursor.execute(*self.query(sql), prepare=False)
+            await cursor.execute(self.query(sql), prepare=False)
+            while cursor.nextset():
+                pass
             return await cursor.fetchall() if cursor.description else [()] * cursor.rowcount
 
     async def call(self) -> object:

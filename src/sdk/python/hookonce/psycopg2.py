@@ -74,6 +74,7 @@ class _Transaction(Transaction):
         super().__init__(forward, "postgresql")
         self.guard.driver = self.db = db
         self.lock = threading.RLock()  # keeps a thread from sending an admitted statement after the rollback
+        self.takes_scripts = type(db).commit is connection.commit  # a subclass's commit() may first run statements of its own
         self._work = work
 
     @contextlib.asynccontextmanager

@@ -33,6 +33,8 @@ DELETE_UNFINISHED = "DELETE FROM webhook_marks WHERE id = :unfinished"
 INSERT_FINISHED = "INSERT INTO webhook_marks (id, created_at) SELECT :finished, created_at FROM webhook_marks WHERE id = :unfinished"
 # PostgreSQL evaluates a held cursor at the commit, and this one raises an error.
 FORBID_COMMIT = "DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')"
+# The driver's own COMMIT then ends the transaction in which the mark is read back.
+COMMIT_AND_READ = "COMMIT; BEGIN; SELECT id FROM webhook_marks WHERE id = :key"
 MARKS_WITHOUT_ROLLBACK = """SELECT 1 FROM information_schema.tables JOIN information_schema.engines USING (engine)
     WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND transactions = 'NO'"""
 SETTINGS = "SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format', 'transaction_isolation', 'tx_isolation')"
@@ -113,6 +115,7 @@ class Transaction(ABC):
 
     integrity_error: type[Exception]
     database_id: object = None  # for MySQL
+    takes_scripts = False  # execute() takes several statements for PostgreSQL, and atomic() ends with nothing but a COMMIT
 
     def __init__(self, forward: Forward, dialect: str) -> None:
         self.forward, self.dialect = forward, dialect
@@ -121,6 +124,7 @@ class Transaction(ABC):
         self.guard = Guard(self.is_mysql)
         self._conflict: Exception | None = None
         self._committed_early = False
+        self._read_at_commit: Rows | None = None  # the mark, if the commit's round trip has read it back
 
     @abstractmethod
     def atomic(self) -> AsyncContextManager[object]:
@@ -130,7 +134,7 @@ class Transaction(ABC):
     async def execute(self, sql: str) -> Rows:
         """Runs one statement on the transaction's connection, past the guard, with self.ids as its parameters.
 
-        Returns its rows, or an empty row for each that it has changed.
+        Returns its rows, or an empty row for each that it has changed. Of a script, it returns the last statement's.
         """
 
     @abstractmethod
@@ -186,6 +190,10 @@ class Transaction(ABC):
     def was_trial(self) -> bool:
         return self.forward.is_trial and not self._conflict
 
+    @property
+    def _shares_round_trips(self) -> bool:
+        return self.takes_scripts and self.forward.key is not None
+
     async def run(self) -> None:
         try:
             async with self.atomic():
@@ -194,6 +202,10 @@ class Transaction(ABC):
                 await self._protected_work()
                 if self.forward.is_trial:
                     raise _RollBack
+                if self._shares_round_trips:
+                    # CLOSE keeps its own round trip, during which a task that the work has left behind can still fail the attempt.
+                    self._read_at_commit = await self.execute(COMMIT_AND_READ)
+                    self.forward.is_settled = True
         except _RollBack:
             pass
         self.forward.is_settled = True
@@ -206,7 +218,8 @@ class Transaction(ABC):
             return {}
         if self.was_trial:
             return self.forward.response_headers("Hookonce-Trial", "rolled-back")
-        stored = [id if isinstance(id, str) else bytes(id).decode() for id, in await self.read_back()]
+        rows = await self.read_back() if self._read_at_commit is None else self._read_at_commit
+        stored = [id if isinstance(id, str) else bytes(id).decode() for id, in rows]
         if not is_marked(self.forward.key, stored):
             raise self._conflict or NotApplied("the mark was not committed")
         if self.guard.failure:  # a branch that the work has left behind has lost a statement
@@ -215,7 +228,10 @@ class Transaction(ABC):
 
     async def _claim(self) -> None:
         try:
-            await insert_mark(self.execute, self.dialect)
+            if self._shares_round_trips:
+                await self.execute(f"{INSERT_MARK_IN_POSTGRESQL}; {FORBID_COMMIT}")
+            else:
+                await insert_mark(self.execute, self.dialect)
         except self.integrity_error as error:
             # A duplicate writes nothing. In such a table, another attempt may be about to delete the mark.
             if self.is_mysql and await self.execute(MARKS_WITHOUT_ROLLBACK):
@@ -233,7 +249,8 @@ class Transaction(ABC):
 
     async def _protected_work(self) -> None:
         """The cursor and the savepoint disappear with the transaction, and so reveal work that has ended it."""
-        await self.execute(FORBID_COMMIT if self.is_postgresql else "SAVEPOINT hookonce")
+        if not self._shares_round_trips:
+            await self.execute(FORBID_COMMIT if self.is_postgresql else "SAVEPOINT hookonce")
         await self._guarded_work()
         try:
             await self.execute("CLOSE hookonce" if self.is_postgresql else "RELEASE SAVEPOINT hookonce")
