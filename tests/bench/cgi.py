@@ -22,7 +22,6 @@ import certificates
 import hook
 from bench import HERE, PATH
 from certificates import Certificate
-from cgi_forward import ARCHIVE_CONF
 from deployment import archive
 from receiver import Route
 
@@ -71,8 +70,7 @@ class Site:
         self.db.sql("CREATE ROLE me LOGIN SUPERUSER PASSWORD 'secret'")
         self.db.session.close()
         url = self.db.url + " user=me password=secret sslmode=verify-full" * bool(setup.cas)
-        conf = pathlib.Path(ARCHIVE_CONF).read_text().replace("\ndatabase =", "\ndatabase = " + url).replace("\nsecret =", "\nsecret = " + hook.SECRET)
-        self.env = self.server.site(conf + "builtin_handlers = off\nforward = %s\n" % self.application.url if setup.forwards else conf)
+        self.env = self.server.site(deployment.archive_conf(url, self.application.url if setup.forwards else None))
         self.env["SSL_CERT_FILE"] = cas = "%s/%s" % (tls.dir, setup.cas or "one")
         self.command, self.forwards = [build + "/hookonce.fcgi"] if build else PHP, setup.forwards
         if build is None:

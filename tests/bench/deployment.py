@@ -3,6 +3,7 @@ import argparse
 import contextlib
 import json
 import os
+import pathlib
 import re
 import signal
 import subprocess
@@ -13,6 +14,7 @@ from bench import EVENT, PATH, cpu, sh  # also puts tests/lib on the path
 import hook
 import process_tree
 
+ARCHIVE_CONF = pathlib.Path(hook.ROOT, "httpd-conf/packaging/tarball/home.conf")
 STATEMENT = re.compile(r"^\[(\d+ \S+)\] LOG:  (?:statement|execute [^:]*): ", re.M)
 
 
@@ -124,9 +126,33 @@ class Server:
         return hook.environment(HOME=home, TMPDIR=home, HOOKONCE_CONF=home + "/.hookonce.conf")
 
 
+def url_of(receiver):
+    return "http://127.0.0.1:%d/" % receiver.port
+
+
 def forward_to(receiver):
     """The keys of an endpoint that only forwards."""
-    return "builtin_handlers = off\nforward = http://127.0.0.1:%d/\n" % receiver.port
+    return "builtin_handlers = off\nforward = %s\n" % url_of(receiver)
+
+
+def archive_conf(database, forward=None, drains=True):
+    """The archive's configuration, filled in. forward: the URL to which it sends the events; without one, it books the payments."""
+    text = ARCHIVE_CONF.read_text()
+
+    def replace_line(start, line):
+        changed, count = re.subn(r"(?m)^%s.*" % re.escape(start), lambda _: line, text)
+        assert count == 1, "%s has %d lines that begin with %r" % (ARCHIVE_CONF, count, start)
+        return changed
+
+    text = replace_line("database =", "database = " + database)
+    text = replace_line("secret =", "secret = " + hook.SECRET)
+    if forward:
+        text = replace_line("# forward =", "forward = " + forward)
+    else:
+        text = replace_line("builtin_handlers =", "builtin_handlers = on")
+    if not drains:
+        text = replace_line("drain =", "")
+    return text
 
 
 def check_forwards(db, receiver, event_ids):

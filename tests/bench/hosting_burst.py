@@ -27,7 +27,6 @@ from apache import FPM_CONF, PHP_ROUTE
 from bench import HERE, sh
 from cgi import Tls
 from deployment import archive
-from cgi_forward import ARCHIVE_CONF
 from sink_receiver import Receiver, event_loop
 
 DISTANCES_MS, SLOW_SECONDS, QUICK_SECONDS = (80, 20), 1.0, 0.05
@@ -108,9 +107,8 @@ class Archive:
         self.home = pathlib.Path(self.web.path("/home/me"))
         shutil.chown(self.home, "www-data")
         shutil.copy(build + "/hookonce.fcgi", self.web.path("/usr/local/lib/hookonce"))
-        conf = pathlib.Path(ARCHIVE_CONF).read_text().replace("\ndatabase =", "\nlog = ~/log\ndatabase = " + url)
-        conf = conf.replace("\nsecret =", "\nsecret = " + hook.SECRET).replace("~/", "%s/" % self.home)
-        self.web.write("/etc/hookonce.conf", conf + deployment.forward_to(self.route), 0o640, "www-data")
+        conf = "log = ~/log\n" + deployment.archive_conf(url, deployment.url_of(self.route))
+        self.web.write("/etc/hookonce.conf", conf.replace("~/", "%s/" % self.home), 0o640, "www-data")
         self.web.start()
 
     def round_trips(self) -> int:
