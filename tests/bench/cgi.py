@@ -1,4 +1,4 @@
-"""The CPU time of a payment on shared hosting: the archive as plain CGI, beside php-cgi with receiver.php. Needs make dist.
+"""The CPU time of a payment on shared hosting: the archive as plain CGI, beside php-cgi with receiver.php.
     [B=BUILD] python3 tests/bench/cgi.py [--rounds N] [--baseline BUILD]
 
 Each site has the archive's configuration and a PostgreSQL of its own. With TLS, that takes a password, and its
@@ -65,7 +65,7 @@ class Site:
 
     def __init__(self, stack: contextlib.ExitStack, tls: Tls, setup: Setup, build: str | None) -> None:
         self.server = deployment.Server(stack, "autovacuum = off", *tls.settings * bool(setup.cas), tcp=bool(setup.cas))
-        self.db, self.application = self.server.database(build or archive(hook.BUILD)), Route(tls=tls.context)
+        self.db, self.application = self.server.database(build or hook.BUILD), Route(tls=tls.context)
         stack.callback(self.application.close)
         self.db.sql("CREATE ROLE me LOGIN SUPERUSER PASSWORD 'secret'")
         self.db.session.close()

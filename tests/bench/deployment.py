@@ -1,6 +1,7 @@
 """What the benchmarks of whole deployments share: a private PostgreSQL, a site that forwards, the load, and --baseline."""
 import argparse
 import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -55,9 +56,17 @@ def send_load(port, count, connections, reconnects=False, mode="new"):
     return load
 
 
+@functools.cache
 def archive(build):
-    """The directory in which make dist builds the archive's programs for this machine."""
-    return "%s-dist/%s" % (build, os.uname().machine)
+    """The directory of the archive's programs for this machine. A baseline gets them from its own make dist.
+    Those of the measured build are built here, and apart from make dist's, which other tests may be reading meanwhile."""
+    machine = os.uname().machine
+    if build != hook.BUILD:
+        return "%s-dist/%s" % (build, machine)
+    dist = build + "-bench-dist"
+    subprocess.run(["make", "-s", "-j2", "-C", hook.ROOT, "dist", "B=" + os.path.relpath(build, hook.ROOT), "DIST=" + dist, "ARCHS=" + machine,
+                    "DIST_ALSO=connect"], check=True, stdout=sys.stderr, env={**os.environ, "MAKEFLAGS": ""})
+    return "%s/%s" % (dist, machine)
 
 
 def with_descendants(pids):

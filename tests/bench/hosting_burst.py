@@ -1,5 +1,5 @@
 """A billing run on shared hosting, without cron: the archive as plain CGI under Apache, beside receiver.php under PHP-FPM.
-Needs root and make dist.
+Needs root.
     [B=BUILD] python3 tests/bench/hosting_burst.py [--events N] [--senders N] [--connections N] [--distances MS...] [--baseline BUILD]
 
 The database is 20 or 80 ms away, over TLS with SCRAM. The application takes 50 ms or a second for each event: as the
