@@ -2,6 +2,8 @@
 with DBOS, and without a queue. Each event is about another customer. Prints medians of alternating runs on a private PostgreSQL
 that flushes its commits.
     [B=BUILD] python3 tests/bench/application.py [--rounds N] [--events N] [--warm-up N] [--idle-events N] [--only CASE...] [--baseline BUILD]
+
+A baseline must be a build directory in its checkout, because the application then uses that checkout's Node package too.
 """
 import collections
 import contextlib
@@ -20,14 +22,14 @@ from bench import HERE, PATH, Responders, cpu, sh
 
 CONNECTIONS, RESPONDERS = 16, 2
 PG = "pg@8.23.1"
-PACKAGE = pathlib.Path(hook.ROOT, "src/sdk/node")
 PG_BOSS = "pg-boss@12.45.0"
 # The routes of application.mjs, with their packages. DBOS's data source for Knex does not work with its SDK 5.
 ROUTES = {"hookonce": [PG], "hookonce_once": [PG], "pg-boss": [PG, PG_BOSS], "pg-boss-single": [PG, PG_BOSS],
           "dbos": [PG, "@dbos-inc/dbos-sdk@4.27.6", "@dbos-inc/knex-datasource@4.5.13", "knex@3.3.0"], "no-queue": [PG]}
-# The cases in which hookonce is in front of the application: their route, and their forward's further keys.
-FORWARDED = {"hookonce": ("hookonce", "concurrency = unrelated"), "hookonce-16": ("hookonce", "concurrency = 16"), "hookonce-1": ("hookonce", "concurrency = 1"),
-             "hookonce_once": ("hookonce_once", "concurrency = unrelated")}
+# The cases in which hookonce is in front of the application: their route, and their forward's concurrency.
+FORWARDED = {"hookonce": ("hookonce", "unrelated"), "hookonce-16": ("hookonce", "16"), "hookonce-1": ("hookonce", "1"),
+             "hookonce_once": ("hookonce_once", "unrelated")}
+BASELINE = ", baseline"
 CASES = *FORWARDED, *(route for route in ROUTES if route not in FORWARDED)
 # effects has no unique key, so that a second effect shows.
 TABLES = ("CREATE TABLE seen (id text PRIMARY KEY);"
@@ -42,6 +44,19 @@ def signs_keys(build):
     return b"hookonce-signature" in pathlib.Path(build, "hookonce").read_bytes().lower()
 
 
+def node_package(build):
+    checkout = hook.ROOT if build in (None, hook.BUILD) else os.path.dirname(build)
+    return pathlib.Path(checkout, "src/sdk/node")
+
+
+def forwarded_case(name, build):
+    """The route, the forward's further keys, and the build."""
+    route, concurrency = FORWARDED[name]
+    if concurrency == "unrelated":
+        return route, deployment.unrelated_together(build), build
+    return route, "concurrency = " + concurrency, build
+
+
 class Run:
     """One route on a new database. build is hookonce's build directory if hookonce is in front of the application."""
 
@@ -50,11 +65,11 @@ class Run:
         self.db = stack.enter_context(contextlib.closing(hook.Database(migrate=False, server=server.url)))
         self.url = "postgresql://postgres@127.0.0.1:%d/%s" % (server.port, self.db.name)
         self.db.sql(TABLES)
-        self.db.sql((PACKAGE / "webhook_marks.sql").read_text())
+        self.db.sql((node_package(build) / "webhook_marks.sql").read_text())
         self.port = hook.free_port()
         self.start([*npm.command(HERE + "/application.mjs", *ROUTES[route]), route, str(self.port)], None, NODE_ENV="production",
                    DATABASE_URL=self.url, STRIPE_WEBHOOK_SECRET=hook.SECRET, OTEL_SDK_DISABLED="true",
-                   HOOKONCE_PACKAGE=str(PACKAGE / "index.mjs"), HOOKONCE_SECRET=hook.SECRET if build and signs_keys(build) else "")
+                   HOOKONCE_PACKAGE=str(node_package(build) / "index.mjs"), HOOKONCE_SECRET=hook.SECRET if build and signs_keys(build) else "")
         self.wait_for(lambda: hook.listens(self.port), "the application")
         if build:
             self.start_hookonce(build, keys)
@@ -133,11 +148,15 @@ def report(runs):
     print("case                    effects/s  programs' CPU  PostgreSQL's CPU  response ms   idle delay ms\n%48s %16s" % ("ms/event", "ms/event"))
     for name, result in medians.items():
         print_row(name, result)
-    others = [name for name in medians if name not in FORWARDED]
+    others = [name for name in medians if name in CASES and name not in FORWARDED]
     for name in medians:
-        if name in FORWARDED and others:
+        if name.removesuffix(BASELINE) in FORWARDED and others:
             ratios = ("%.2f times that of %s" % (medians[name].rate / medians[other].rate, other) for other in others)
             print("The rate of %s is %s." % (name, "; ".join(ratios)))
+        if name + BASELINE in runs:
+            ratios = [new.rate / old.rate for new, old in zip(runs[name], runs[name + BASELINE])]
+            print("The rate of %s is %.2f times that of its baseline (median of the rounds, which gave %.2f to %.2f)."
+                  % (name, statistics.median(ratios), min(ratios), max(ratios)))
 
 
 def main():
@@ -148,18 +167,20 @@ def main():
     parser.add_argument("--idle-events", type=deployment.at_least(1), default=5, help="sent one by one in each run")
     parser.add_argument("--only", choices=CASES, nargs="+", default=CASES)
     args = parser.parse_args()
+    if args.baseline and not node_package(args.baseline).is_dir():
+        parser.error("the baseline has no Node package in %s" % node_package(args.baseline))
     cases = {}
     for name in args.only:
-        cases[name] = (*FORWARDED[name], hook.BUILD) if name in FORWARDED else (name, "", None)
+        cases[name] = forwarded_case(name, hook.BUILD) if name in FORWARDED else (name, "", None)
         if args.baseline and name in FORWARDED:
-            cases[name + ", baseline"] = *FORWARDED[name], args.baseline
+            cases[name + BASELINE] = forwarded_case(name, args.baseline)
     subprocess.run([hook.TESTS + "/packages.sh", "lighttpd"], check=True)
     runs = {name: [] for name in cases}
     with deployment.cleanup_stack() as stack:
         server = deployment.Server(stack, tcp=True)
-        for _ in range(args.rounds):
-            for name, case in cases.items():
-                runs[name].append(measure(server, *case, args))
+        for number in range(args.rounds):
+            for name in reversed(cases) if number % 2 else cases:  # so that a drift of the machine's speed favours no case
+                runs[name].append(measure(server, *cases[name], args))
                 print_row(name, runs[name][-1], sys.stderr)
     report(runs)
 

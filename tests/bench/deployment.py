@@ -164,6 +164,18 @@ def archive_conf(database, forward=None, drains=True):
     return text
 
 
+@functools.cache
+def unrelated_together(build):
+    """The line with which a route that confirms gets unrelated events together. Release 2.0.0 rejects it, and does so by default."""
+    line = "concurrency = unrelated"
+    if build == hook.BUILD:
+        return line
+    with tempfile.NamedTemporaryFile("w") as conf:
+        print("database = dbname=unused", hook.ENDPOINT, "forward = http://127.0.0.1:1/", line, sep="\n", file=conf, flush=True)
+        check = subprocess.run([build + "/hookonce", "config", "--config", conf.name], env=hook.environment(), capture_output=True)
+    return line if check.returncode == 0 else ""
+
+
 def check_forwards(db, receiver, event_ids):
     """Every event has reached the receiver exactly once, and none would be sent again."""
     hook.wait_for(lambda: db.count("outbox", "sink IS NOT NULL AND published_at IS NULL") == 0, what="the forwards' results")
