@@ -1,7 +1,7 @@
 """How long healthy events wait at a forward with concurrency = 1, beside 1, 5 or 200 events that always fail. The bad events arrive
 first, and then a healthy one about every two seconds. Times are scaled down: the timeout is 0.3 s, and cron runs every 5 s.
 Prints the mean and the longest wait in seconds. With a baseline, the two builds run at the same time.
-    [B=BUILD] python3 tests/bench/bad_events.py [--baseline BUILD] [--mode daemon|cron|drain] [--seconds N]
+    [B=BUILD] python3 tests/bench/bad_events.py [--baseline BUILD] [--mode daemon|cron|drain] [--seconds N] [--bad N...]
 """
 import argparse
 import concurrent.futures
@@ -21,7 +21,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import hook  # noqa: E402
 from receiver import Handler, Route  # noqa: E402
 
-CELLS = {"app-%s-%d" % cell: cell for cell in itertools.product(("500", "502", "hanging"), (1, 5, 200))}
+FAILURES = "500", "502", "hanging"
 CRON_SECONDS = 5
 BAD_EVENTS = """INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at, outcome)
                 SELECT 'stripe', 'billing', 'bad_' || n, 'bad.' || CASE WHEN n = 1 THEN 'xxx' WHEN n <= 5 THEN 'xx' ELSE 'x' END,
@@ -30,15 +30,15 @@ BAD_TYPES = {1: "bad.xxx*", 5: "bad.xx*", 200: "bad.x*"}
 
 
 class Site:
-    """One endpoint, with a forward for each cell."""
+    """One endpoint, with a forward for each cell: a failure, and the number of events that have it."""
 
-    def __init__(self, stack: contextlib.ExitStack, server: str, build: str, mode: str) -> None:
-        self.stack, self.build, self.mode = stack, build, mode
+    def __init__(self, stack: contextlib.ExitStack, server: str, build: str, mode: str, cells: dict[str, tuple[str, int]]) -> None:
+        self.stack, self.build, self.mode, self.cells = stack, build, mode, cells
         self.posted: dict[str, float] = {}
-        self.waits: dict[str, dict[str, float]] = {name: {} for name in CELLS}
+        self.waits: dict[str, dict[str, float]] = {name: {} for name in cells}
         db, route, directory = hook.Database(migrate=False, server=server), Route(self.respond), stack.enter_context(tempfile.TemporaryDirectory())
-        lines = ["database = " + db.url, "drain = 4s" * (mode == "drain"), hook.ENDPOINT, *("forward = " + name for name in CELLS)]
-        for name, (_, count) in CELLS.items():
+        lines = ["database = " + db.url, "drain = 4s" * (mode == "drain"), hook.ENDPOINT, *("forward = " + name for name in cells)]
+        for name, (_, count) in cells.items():
             lines += ["[forward %s]" % name, "url = %s/%s" % (route.url, name), "concurrency = 1", "timeout = 300ms",
                       "event_type = good", "event_type = " + BAD_TYPES[count]]
         conf = pathlib.Path(directory, "conf")
@@ -47,7 +47,7 @@ class Site:
         self.env = hook.environment(HOOKONCE_CONF=str(conf), TMPDIR=directory)
         self.command("migrate")
         db.sql(BAD_EVENTS)
-        for name in CELLS:
+        for name in cells:
             self.command("forward", name, "--since", "1h", "--yes")
 
     def command(self, *args: str) -> None:
@@ -65,7 +65,7 @@ class Site:
         if event in self.posted:
             self.waits[name].setdefault(event, time.monotonic() - self.posted[event])
             return 200
-        return request.rfile.read() or None if CELLS[name][0] == "hanging" else int(CELLS[name][0])
+        return request.rfile.read() or None if self.cells[name][0] == "hanging" else int(self.cells[name][0])
 
     def play(self, seconds: int) -> None:
         began = next_cron = next_event = time.monotonic()
@@ -91,15 +91,17 @@ def main() -> None:
     parser.add_argument("--baseline", help="another release's build directory")
     parser.add_argument("--mode", choices=("daemon", "cron", "drain"), default="daemon")
     parser.add_argument("--seconds", type=int, default=90)
+    parser.add_argument("--bad", type=int, choices=BAD_TYPES, nargs="+", default=BAD_TYPES, help="numbers of events that always fail")
     args = parser.parse_args()
+    cells = {"app-%s-%d" % cell: cell for cell in itertools.product(FAILURES, args.bad)}
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory, contextlib.ExitStack() as stack:
         os.chmod(directory, 0o755)
         server = subprocess.check_output([os.path.join(hook.TESTS, "tools/cluster.sh"), "start", directory + "/pg"], text=True).strip()
         stack.callback(hook.cluster, "remove", directory + "/pg")
-        sites = [Site(stack, server, os.path.abspath(build), args.mode) for build in (hook.BUILD, args.baseline) if build]
+        sites = [Site(stack, server, os.path.abspath(build), args.mode, cells) for build in (hook.BUILD, args.baseline) if build]
         with concurrent.futures.ThreadPoolExecutor() as pool:
             list(pool.map(lambda site: site.play(args.seconds), sites))
-        for name, cell in CELLS.items():
+        for name, cell in cells.items():
             print("%-8s %3d" % cell, *("  %s %6.2f %6.2f" % (label, statistics.mean(site.waits[name].values()), max(site.waits[name].values()))
                                        for label, site in zip(("this build", "baseline"), sites)))
 

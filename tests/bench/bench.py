@@ -1,7 +1,7 @@
 """make bench: hookonce beside pgbench of the same transaction and beside an empty responder, on one private
 cluster with durable settings, interleaved and repeated. Prints medians and ratios: rates of two machines do not
-compare, nor do those of two runs on a busy one. Writes bench.json and bench.svg to var/.
-    bench.py [--reps N] [--seconds S] [--grow MILLIONS,...] [--only REGEX]
+compare, nor do those of two runs on a busy one. Writes bench.json and bench.svg to var/, or to --output.
+    bench.py [--reps N] [--seconds S] [--grow MILLIONS,...] [--only REGEX] [--output DIRECTORY]
 """
 import argparse
 import hashlib
@@ -41,7 +41,7 @@ def sh(*command, **more):
 
 class Cluster:
     def __init__(self, connections=100):
-        self.dir = os.path.join(OUT, "pg")
+        self.dir = os.path.join(OUT, "pg-%d" % os.getpid())
         os.makedirs(OUT, 0o755, exist_ok=True)
         self.info = sh(ROOT + "/tests/tools/cluster.sh", "start", self.dir, "max_connections = %d" % connections).strip().rsplit("dbname=", 1)[0]
 
@@ -152,7 +152,7 @@ class Bench:
         self.cluster.sql(name, EMPTY, "CHECKPOINT")
 
     def load(self, responders, connections, count, mode="new", seed=None):
-        return json.loads(sh(BUILD + "/load", "-n", str(max(count, connections * 10)), "-c", str(connections), "-m", mode,
+        return json.loads(sh(BUILD + "/load", "-n", str(max(count, connections * 10)), "-c", str(connections), "-m", mode, "-e", EVENT,
                              *(["-r", str(seed)] if seed else []), *responders.to, PATH))
 
     def pooled(self, connections, more=""):
@@ -327,7 +327,7 @@ def targets(m, sizes):
             yield "%s with %g million receipts, beside an empty table" % (what, size), rate("%s %g M" % (what, size)) / rate("%s %g M" % (what, sizes[0])), ">= 0.85"
 
 
-def chart(m):
+def chart(m, output):
     """Deliveries a second, by gnuplot."""
     if not shutil.which("gnuplot"):
         return
@@ -336,7 +336,7 @@ def chart(m):
     plots = ", ".join("$d using %d:xtic(1) title \"%s\"" % (i + 2, title) for i, (title, _) in enumerate(series))
     subprocess.run(["gnuplot"], input="$d << E\n%sE\nset terminal svg size 720,400 font 'sans,13' background '#ffffff'\nset output '%s/bench.svg'\n"
                    "set style data histograms\nset style fill solid 0.8 noborder\nset boxwidth 0.9\nset key top left\nset yrange [0:*]\nset grid ytics lc '#dddddd'\n"
-                   "set xlabel 'connections and processes'\nset ylabel 'new payments a second'\nplot %s\n" % (data, os.path.dirname(OUT), plots), text=True, check=True)
+                   "set xlabel 'connections and processes'\nset ylabel 'new payments a second'\nplot %s\n" % (data, output, plots), text=True, check=True)
 
 
 def main():
@@ -345,7 +345,9 @@ def main():
     a.add_argument("--seconds", type=float, default=2)
     a.add_argument("--grow", default="0,1,5", help="millions of receipts")
     a.add_argument("--only", default="", help="variants whose name has this")
+    a.add_argument("--output", metavar="DIRECTORY", default=os.path.dirname(OUT))
     options = a.parse_args()
+    os.makedirs(options.output, exist_ok=True)
     b = Bench(options)
     variants = {}
     for c in (1, 4, 16, 64):
@@ -373,13 +375,13 @@ def main():
     finally:
         print("\r\033[K", end="", file=sys.stderr)
         b.cluster.remove()
-    report(results, sizes)
+    report(results, sizes, options.output)
 
 
 def measure(b, options, variants, sizes, results):
     if any(re.search(options.only, "%s %g M" % (w, s)) for w in ("deliveries", "worker", "status") for s in sizes):
         for size in sizes:
-            name = "grow%d" % (size * 1000)
+            name = "grow%d" % (size * 1e6)
             b.grow(name, size)
             variants["deliveries %g M" % size] = lambda n=name: b.receive(4, web=False, name=n)
             variants["worker %g M" % size] = lambda n=name: b.drain(4, n)
@@ -391,7 +393,7 @@ def measure(b, options, variants, sizes, results):
                 results.setdefault(name, []).append(run())
 
 
-def report(results, sizes):
+def report(results, sizes, output):
     medians = {name: {k: statistics.median(r[k] for r in runs) for k in runs[0]} for name, runs in results.items()}
     for name, m in medians.items():
         print("%-18s %8.*f /s  %s" % (name, m["rate"] < 50, m["rate"], "  ".join("%s %.*f" % (k, 0 if v > 50 else 2, v) for k, v in m.items() if k != "rate")))
@@ -399,10 +401,10 @@ def report(results, sizes):
     ratios = [(title, ratio, want) for title, ratio, want in targets(medians, sizes) if ratio == ratio and ratio not in (0, float("inf"))]
     for title, ratio, want in ratios:
         print("%-75s %5.2f  %s" % (title, ratio, want))
-    with open(os.path.dirname(OUT) + "/bench.json", "w") as f:
+    with open(output + "/bench.json", "w") as f:
         json.dump({"medians": medians, "runs": results, "ratios": ratios}, f, indent=1)
     if all("%s %d" % (n, c) in medians for n in ("separate", "lean", "direct", "web") for c in (1, 4, 16)):
-        chart(medians)
+        chart(medians, output)
 
 
 if __name__ == "__main__":

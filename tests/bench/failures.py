@@ -13,7 +13,6 @@ from sink_receiver import FAILURES, OK, TIMEOUT, Receiver
 
 FAULTS = {**{failure: (failure,) for failure in FAILURES}, "mixed": FAILURES}
 DELAYS = (0, 0.05)
-OUTAGE_BACKLOG, OUTAGE_SECONDS = 1000, 10
 # A run with failures is stopped after so many times the duration of the run without them, but not before MINIMUM_SECONDS.
 CUTOFF, MINIMUM_SECONDS = 3, 4
 OPEN_FILES, MAX_OPEN_FILES = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -99,11 +98,11 @@ def compare_faults(backlog, delay, args):
                  statistics.median(run.requests for run in own), stopped), flush=True)
 
 
-def count_requests_in_outage(backlog, failure):
+def count_requests_in_outage(backlog, failure, seconds):
     receiver = Receiver(outcome=lambda event_id: failure)
     with backlog.dispatching(receiver):
-        time.sleep(OUTAGE_SECONDS)
-        print("receiver down (%s), %d pending: %d requests in %d s" % (failure, len(backlog.ids), receiver.requests, OUTAGE_SECONDS), flush=True)
+        time.sleep(seconds)
+        print("receiver down (%s), %d pending: %d requests in %d s" % (failure, len(backlog.ids), receiver.requests, seconds), flush=True)
 
 
 def failures(server, args):
@@ -111,6 +110,5 @@ def failures(server, args):
     backlog = Backlog(server, args.events, args.timeout)
     for delay in DELAYS:
         compare_faults(backlog, delay, args)
-    backlog = Backlog(server, OUTAGE_BACKLOG, args.timeout)
     for failure in "502", TIMEOUT:
-        count_requests_in_outage(backlog, failure)
+        count_requests_in_outage(backlog, failure, args.outage)

@@ -1,12 +1,13 @@
 """The time that the front adds to a response, under Apache and PHP-FPM. Needs root.
-    pytest-3 -s tests/bench/front.py
+    [ROUNDS=N] pytest-3 -s tests/bench/front.py
 The plain rule and the front take turns on one server, with a new event in each request. Forwards are not sent."""
+import os
 import statistics
 
 import hook
 import kept_url
 
-ROUNDS = 101
+ROUNDS = int(os.environ.get("ROUNDS", 101))
 
 
 class Front(kept_url.Htaccess, hook.Case):

@@ -1,7 +1,13 @@
-"""Times Microsoft Graph batches of up to 1,000 with their forwards, and checks that the cost is linear. Run it with pytest-3 -s."""
+"""Times Microsoft Graph batches of up to 1,000 with their forwards, and checks that the cost is linear.
+    [ELEMENTS=N] pytest-3 -s tests/bench/graph_batch.py
+"""
+import os
 import time
 
 from graph_case import ONE, TWO, Graph, noise, notification, tokens
+
+LARGE = int(os.environ.get("ELEMENTS", 1000))
+SMALL = LARGE // 4
 
 
 def cpu_ms(pid):
@@ -31,9 +37,9 @@ class GraphBatch(Graph):
     def check(self, token_count, encrypted):
         r = self.start(self.section())
         self.assertAnswer(r.request(*self.request({"value": [notification("first")]})), 200, "accepted")
-        small, large = [self.store(r, count, token_count, encrypted) for count in (250, 1000)]
-        self.store(r, 1000, token_count, encrypted, "duplicate")
-        self.assertEqual([self.db.count("webhook_inbox", "request -> 'original' ? 'after'"), len(self.forwards())], [1251, 1251])
+        small, large = [self.store(r, count, token_count, encrypted) for count in (SMALL, LARGE)]
+        self.store(r, LARGE, token_count, encrypted, "duplicate")
+        self.assertEqual([self.db.count("webhook_inbox", "request -> 'original' ? 'after'"), len(self.forwards())], [1 + SMALL + LARGE] * 2)
         for few, many in zip(small, large):
             self.assertLess(many, 8 * few + 50)  # quadratic cost would be 16 times
 

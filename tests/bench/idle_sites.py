@@ -1,7 +1,7 @@
 """CPU and memory of one worker or dispatcher for a directory of idle sites, and how long a new event waits.
 The sites are schemas of one private database behind PgBouncer. Needs root, to give the sites their owners.
-    [B=BUILD] python3 tests/bench/idle_sites.py [--sites N] [--owners N...] [--seconds N] [--command worker|dispatch]
-Exits with 1 if a worker misses the target of 5 % of a core and 100 MB.
+    [B=BUILD] python3 tests/bench/idle_sites.py [--sites N] [--owners N...] [--settle N] [--seconds N] [--command worker|dispatch] [--target PERCENT]
+Exits with 1 if a worker misses the target: 100 MB, and by default 5 % of a core.
 """
 import argparse
 import contextlib
@@ -76,7 +76,7 @@ def delays(db, sites, command):
 def measure(directory, db, sites, servers, args):
     process = subprocess.Popen([hook.OPERATOR, args.command, "--config", directory], env=hook.environment(), stderr=subprocess.DEVNULL)
     try:
-        watch([process.pid], 30)  # every site has a turn at the start
+        watch([process.pid], args.settle)  # every site has a turn at the start
         (own, server, pool), peak = watch([process.pid, *servers], args.seconds)
         waits = delays(db, sites, args.command)
     finally:
@@ -84,7 +84,7 @@ def measure(directory, db, sites, servers, args):
         process.wait()
     print("%s: %.1f %% of a core, peak RSS %.0f MB; PostgreSQL %.1f %%, PgBouncer %.1f %%; new work waited %.0f s (median), %.0f s (longest of %d)"
           % (args.command, own, peak, server, pool, waits[len(waits) // 2], waits[-1], len(waits)), flush=True)
-    return args.command != "worker" or (own < 5 and peak < 100)
+    return args.command != "worker" or (own < args.target and peak < 100)
 
 
 def timed(directory, *command):
@@ -106,8 +106,10 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--sites", type=int, default=1000)
     parser.add_argument("--owners", type=int, nargs="+", default=[1, 1000])
+    parser.add_argument("--settle", type=int, default=30, help="seconds before the measurement")
     parser.add_argument("--seconds", type=int, default=120)
     parser.add_argument("--command", choices=WORK, default="worker")
+    parser.add_argument("--target", metavar="PERCENT", type=float, default=5, help="of a core")
     args = parser.parse_args()
     with contextlib.ExitStack() as stack:
         top = stack.enter_context(tempfile.TemporaryDirectory(prefix="hookbench"))

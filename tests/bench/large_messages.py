@@ -1,5 +1,9 @@
 """Times Pub/Sub's largest messages, which must be stored within the provider's timeout, and forwarded bodies up to
-the largest max_body, whose CPU time per megabyte must not grow. Run it with pytest-3 -s."""
+the largest max_body, whose CPU time per megabyte must not grow.
+    [DIVISOR=N] pytest-3 -s tests/bench/large_messages.py
+
+DIVISOR makes every message so many times smaller.
+"""
 import json
 import os
 import pathlib
@@ -12,7 +16,8 @@ import health_case
 import hook
 import presets
 
-LARGEST = 10 << 20
+DIVISOR = int(os.environ.get("DIVISOR", 1))
+LARGEST = (10 << 20) // DIVISOR
 SHAPES = {
     "binary": lambda size: random.Random(1).randbytes(size),
     "text": lambda size: (b'A line of "text".\n' * (size // 18 + 1))[:size],
@@ -53,12 +58,13 @@ def children_seconds() -> float:
 class Forward(health_case.Case):
     def test_cost_per_megabyte(self) -> None:
         self.configure("max_body = 64M\nforward = %s/sink" % self.server.url)
-        for megabytes in 4, 8, 16, 32, 64:
-            body = hook.event("evt_%d" % megabytes, "file.created", {"text": "x" * ((megabytes << 20) - 200)})
+        for full_size in 4, 8, 16, 32, 64:
+            size, megabytes = (full_size << 20) // DIVISOR, full_size / DIVISOR
+            body = hook.event("evt_%d" % full_size, "file.created", {"text": "x" * (size - 200)})
             began = children_seconds()
             response = self.cgi(body)
             stored = children_seconds()
             self.ok("dispatch", "--drain")
-            print("%2d MB: status %d; CPU in ms per MB: responder %.1f, dispatcher %.1f"
+            print("%2g MB: status %d; CPU in ms per MB: responder %.1f, dispatcher %.1f"
                   % (megabytes, response.status, 1000 * (stored - began) / megabytes, 1000 * (children_seconds() - stored) / megabytes))
             self.assertTrue(response.status == 503 or self.server.requests.pop().body == body)  # a busy machine may miss the deadline

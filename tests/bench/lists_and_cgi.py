@@ -1,5 +1,5 @@
 """Events a second through lighttpd for lists and for plain CGI, one request at a time, against another build.
-    python3 tests/bench/lists_and_cgi.py BASELINE [REGEX]
+    python3 tests/bench/lists_and_cgi.py --baseline BUILD [--requests N] [--elements N] [--only REGEX]
 
 Each build has its own database. Requests alternate between the two, and the rates are those of the median request.
 """
@@ -19,9 +19,9 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../lib"))
 
+import deployment  # noqa: E402
 import hook  # noqa: E402
 
-REQUESTS, ELEMENTS = 100, 250
 CONF = """database = %s
 [endpoint single]
 path = /single
@@ -53,16 +53,16 @@ EMPTY_HANDLER = "CREATE FUNCTION f(jsonb) RETURNS void LANGUAGE sql AS ''; INSER
 
 
 def single(event_type):
-    def request(n):
+    def request(n, _):
         body = hook.paid("evt_%d" % n, "in_%d" % n).replace(b'"invoice.paid"', json.dumps(event_type).encode())
         return "/cgi/single", {"Stripe-Signature": hook.sign(body)}, body, 1
     return request
 
 
 def listed(path, resource):
-    def request(n):
-        body = json.dumps({"events": [{"id": "EV%d_%d" % (n, i), "resource_type": resource, "action": "created"} for i in range(ELEMENTS)]}).encode()
-        return path, {"Webhook-Signature": hmac.new(b"k", body, "sha256").hexdigest()}, body, ELEMENTS
+    def request(n, elements):
+        body = json.dumps({"events": [{"id": "EV%d_%d" % (n, i), "resource_type": resource, "action": "created"} for i in range(elements)]}).encode()
+        return path, {"Webhook-Signature": hmac.new(b"k", body, "sha256").hexdigest()}, body, elements
     return request
 
 
@@ -99,23 +99,30 @@ def rate(port, request, outcome):
     return events / (time.monotonic() - began)
 
 
-def main(baseline, only=""):
+def main():
+    parser = deployment.argument_parser(__doc__)
+    parser.add_argument("--requests", type=deployment.at_least(1), default=100, help="of each workload, to each build")
+    parser.add_argument("--elements", type=deployment.at_least(1), default=250, help="events in a list")
+    parser.add_argument("--only", default="", help='regular expression for names such as "lists, ignored"')
+    args = parser.parse_args()
+    if not args.baseline:
+        parser.error("--baseline is required")
     serial = itertools.count()
     with contextlib.ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp"))
         os.chmod(directory, 0o755)
         server = subprocess.check_output([hook.TESTS + "/tools/cluster.sh", "start", directory + "/pg"], text=True).strip()
         stack.callback(hook.cluster, "remove", directory + "/pg")
-        ports = [serve(stack, server, os.path.abspath(build)) for build in (hook.BUILD, baseline)]
+        ports = [serve(stack, server, os.path.abspath(build)) for build in (hook.BUILD, args.baseline)]
         for name, (make, outcome) in WORKLOADS.items():
-            if re.search(only, name):
+            if re.search(args.only, name):
                 rates = {port: [] for port in ports}
-                for n in itertools.islice(serial, REQUESTS):
+                for n in itertools.islice(serial, args.requests):
                     for port in ports[::1 if n % 2 else -1]:
-                        rates[port].append(rate(port, make(n), outcome))
+                        rates[port].append(rate(port, make(n, args.elements), outcome))
                 current, before = map(statistics.median, rates.values())
                 print("%-26s %6.0f/s | %6.0f/s | %.2f x" % (name, current, before, current / before), flush=True)
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()

@@ -1,6 +1,6 @@
 """One dispatcher with default settings and HTTP sinks, on a private PostgreSQL that flushes its commits; medians.
     [B=BUILD] python3 tests/bench/outbox.py [--rounds N] [--sizes N...] [--only isolation|latency|backlog|failures]
-                                            [--events N] [--timeout TIME] [--seed N]
+                                            [--messages N] [--events N] [--outage SECONDS] [--timeout TIME] [--seed N]
 """
 import argparse
 import os
@@ -66,13 +66,13 @@ def compare(server, rounds, cases):
 
 def isolation(server, args):
     others = {"alone": None, "beside a 200 ms sink": Receiver(0.2).port, "beside a dead sink": hook.free_port()}
-    for aggregates in 100, 5000:
-        compare(server, args.rounds, {"5000 in %d aggregates, %s" % (aggregates, name): (5000, aggregates, 10, 0, port)
+    for aggregates in args.messages // 50, args.messages:
+        compare(server, args.rounds, {"%d in %d aggregates, %s" % (args.messages, aggregates, name): (args.messages, aggregates, 10, 0, port)
                                       for name, port in others.items()})
 
 
 def latency(server, args):
-    compare(server, args.rounds, {"a 200 ms receiver": (1000, 1000, 8, 0.2)})
+    compare(server, args.rounds, {"a 200 ms receiver": (args.messages // 5, args.messages // 5, 8, 0.2)})
 
 
 def backlog(server, args):
@@ -86,12 +86,14 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--sizes", type=int, nargs="+", default=[1000, 10000, 100000])
     parser.add_argument("--only", choices=parts, nargs="+", default=parts)
+    parser.add_argument("--messages", type=int, default=5000, help="isolation: the size of the backlog; latency takes a fifth")
     parser.add_argument("--events", type=int, default=1000, help="failures: the size of the backlog")
+    parser.add_argument("--outage", type=int, default=10, metavar="SECONDS", help="failures: how long the receiver is down")
     parser.add_argument("--timeout", help="failures: the sink's timeout, such as 2s, instead of its default")
     parser.add_argument("--seed", type=int, default=1, help="failures: selects the events that fail")
     args = parser.parse_args()
-    if args.rounds < 1 or args.events < 5:
-        parser.error("--rounds must be at least 1, and --events at least 5")
+    if args.rounds < 1 or args.events < 5 or args.messages < 50:
+        parser.error("--rounds must be at least 1, --events at least 5, and --messages at least 50")
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
         os.chmod(directory, 0o755)
         server = subprocess.check_output([os.path.join(hook.TESTS, "tools/cluster.sh"), "start", directory + "/pg"], text=True).strip()

@@ -99,7 +99,7 @@ def cost(host, build, confs, connections, thin, options):
 
         def measure(paces):
             before = used()
-            sent = paced(pool, confs, options.rate, 60) if paces else saturate(pool, random.choices(confs, k=options.deliveries))
+            sent = paced(pool, confs, options.rate, options.thin_seconds) if paces else saturate(pool, random.choices(confs, k=options.deliveries))
             assert all("processed" in response for response in sent)
             return (used() - before) / len(sent) * 1000
         return measure(False), measure(thin), max(map(pss_mb, responders))
@@ -148,7 +148,7 @@ def silent_server(host, stack, count, more):
 def isolation(host, build, fault, count, more, options):
     """A tenth of the deliveries goes to the hung sites, however many they are."""
     confs = host.configure("databases", more)
-    healthy = confs[20:]
+    healthy = confs[options.hung:]
     share = max(1, len(healthy) // 9 // count)
     with host.pool(build, host.count) as pool, contextlib.ExitStack() as stack:
         saturate(pool, random.choices(confs, k=8 * host.count))
@@ -167,17 +167,21 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--baseline", help="build directory to compare with")
     parser.add_argument("--sites", type=int, default=200)
+    parser.add_argument("--hung", type=int, default=20, help="the most sites that hang")
     parser.add_argument("--reps", type=int, default=3)
     parser.add_argument("--deliveries", type=int, default=3000, help="per run of cost, after as many to warm up")
     parser.add_argument("--rate", type=float, default=20, help="deliveries per second in thin traffic, and while sites hang")
-    parser.add_argument("--seconds", type=float, default=25)
+    parser.add_argument("--seconds", type=float, default=25, help="of traffic while sites hang")
+    parser.add_argument("--thin-seconds", type=float, default=60, help="of thin traffic; response counts are written once a minute")
     parser.add_argument("--only", default="", help='regular expression for names such as "cost schemas 8" or "locked 20 spool"')
     options = parser.parse_args()
+    if not 0 < options.hung < options.sites:
+        parser.error("--hung must be at least 1, and less than --sites")
     options.builds = [os.path.abspath(build) for build in (BUILD, options.baseline) if build]
     with contextlib.ExitStack() as stack:
         host = Host(stack, options.sites)
         costs(host, options)
-        for fault, count, more in (*itertools.product(FAULTS, (1, 20), ("sync",)), ("locked", 20, "auto"), ("paused", 20, "spool")):
+        for fault, count, more in (*itertools.product(FAULTS, (1, options.hung), ("sync",)), ("locked", options.hung, "auto"), ("paused", options.hung, "spool")):
             name = "%s %d %s" % (fault, count, more)
             for build in options.builds if re.search(options.only, name) else ():
                 print("%-26s%s" % (name if build == options.builds[0] else "  baseline", isolation(host, build, fault, count, more, options)), flush=True)

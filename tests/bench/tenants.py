@@ -1,7 +1,8 @@
 """CPU per delivery with one tenant and with many, chosen at random: two responders plus PostgreSQL, from before the
 first request until the response counts are written. Medians of interleaved rounds. Exits with 1 above the target.
-    python3 tests/bench/tenants.py [TENANTS [DELIVERIES [ROUNDS]]]
+    python3 tests/bench/tenants.py [--tenants N] [--deliveries N] [--rounds N] [--target RATIO]
 """
+import argparse
 import collections
 import os
 import random
@@ -16,8 +17,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import hook  # noqa: E402
 import guides  # noqa: E402
+from deployment import at_least  # noqa: E402
 
-TARGET = 1.3
 # name, requests in flight, whether the guide's handler is bound
 CASES = (("stored, one at a time", 1, False), ("stored, 32 at a time", 32, False), ("handler, 32 at a time", 32, True))
 BODY = hook.paid("evt_@", "in_@", description="x" * 2400)
@@ -79,7 +80,8 @@ def measure(server, directory, tenants, deliveries, in_flight, bound):
     return 1000 * cpu / deliveries, seconds
 
 
-def run(server, directory, tenants=10000, deliveries=20000, rounds=3):
+def run(server, directory, tenants, deliveries, rounds):
+    """Returns the worst ratio."""
     os.mkdir(directory + "/tenants")
     for n in range(tenants):
         with open(os.open("%s/tenants/t%d" % (directory, n), os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
@@ -91,15 +93,21 @@ def run(server, directory, tenants=10000, deliveries=20000, rounds=3):
         worst = max(worst, many / one)
         print("%-22s 1 tenant %.3f ms, %d tenants %.3f ms, ratio %.2f; status %.2f s"
               % (name, one, tenants, many, many / one, statistics.median(pair[1][1] for pair in pairs)), flush=True)
-    return worst <= TARGET
+    return worst
 
 
 def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--tenants", type=at_least(1), default=10000)
+    parser.add_argument("--deliveries", type=at_least(1), default=20000, help="in each run")
+    parser.add_argument("--rounds", type=at_least(1), default=3)
+    parser.add_argument("--target", metavar="RATIO", type=float, default=1.3, help="of the CPU time with many tenants to that with one")
+    args = parser.parse_args()
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
         os.chmod(directory, 0o755)
         server = subprocess.check_output([os.path.join(hook.TESTS, "tools/cluster.sh"), "start", directory + "/pg"], text=True).strip()
         try:
-            return 0 if run(server, directory, *map(int, sys.argv[1:])) else 1
+            return 0 if run(server, directory, args.tenants, args.deliveries, args.rounds) <= args.target else 1
         finally:
             hook.cluster("remove", directory + "/pg")
 

@@ -1,8 +1,8 @@
 """How fast a backlog of stored payments is booked: by hookonce's worker, by pg-boss and by graphile-worker.
 Prints medians of alternating runs on a private PostgreSQL that flushes its commits.
-    [B=BUILD] python3 tests/bench/worker.py [--rounds N] [--events N] [--jobs N...] [--only WORKER...] [--baseline BUILD]
+    [B=BUILD] python3 tests/bench/worker.py [--rounds N] [--events N] [--warm-up N] [--jobs N...] [--only WORKER...] [--baseline BUILD]
 
-A run is timed by the ledger's rows, from the 1,000th to the last. That leaves out the program's start, and warms up Node's compiler.
+A run is timed by the ledger's rows, from the last of the warm-up to the last of all. That leaves out the program's start, and warms up Node's compiler.
 """
 import collections
 import contextlib
@@ -17,7 +17,6 @@ import hook
 import npm
 from bench import HERE
 
-WARM_UP = 1000
 PACKAGES = "pg@8.23.1", "pg-boss@12.45.0", "graphile-worker@0.18.1"
 EVENTS = """CREATE TABLE backlog AS
             SELECT jsonb_set($event$%s$event$::jsonb || jsonb_build_object('id', 'evt_' || n), '{data,object,id}', to_jsonb('in_' || n)) AS event
@@ -60,9 +59,9 @@ def wait_until_booked(db, queue, worker, total):
     assert rows == [total] * 3, "%d events have written %s rows" % (total, rows)
 
 
-def measure(server, name, build, jobs, events):
+def measure(server, name, build, jobs, events, warm_up):
     """Returns the payments a second, on a new database."""
-    queue, total = WORKERS[name], WARM_UP + events
+    queue, total = WORKERS[name], warm_up + events
     with contextlib.ExitStack() as stack:
         db = stack.enter_context(contextlib.closing(server.database(build)))
         command = prepare(name, build, "postgresql://postgres@127.0.0.1:%d/%s" % (server.port, db.name), jobs)
@@ -72,13 +71,14 @@ def measure(server, name, build, jobs, events):
         worker = deployment.start(stack, command, env=hook.environment(NODE_ENV="production"), stderr=subprocess.DEVNULL)
         wait_until_booked(db, queue, worker, total)
         return events / float(db.one("SELECT extract(epoch FROM max(booked_at) - min(booked_at))"
-                                     " FROM (SELECT booked_at FROM ledger_entries ORDER BY 1 OFFSET %d) AS timed" % (WARM_UP - 1)))
+                                     " FROM (SELECT booked_at FROM ledger_entries ORDER BY 1 OFFSET %d) AS timed" % (warm_up - 1)))
 
 
 def main():
     parser = deployment.argument_parser(__doc__)
     parser.add_argument("--rounds", type=deployment.at_least(1), default=3)
     parser.add_argument("--events", type=deployment.at_least(1), default=3000, help="timed in each run")
+    parser.add_argument("--warm-up", type=deployment.at_least(1), default=1000, help="events before those")
     parser.add_argument("--jobs", type=deployment.at_least(1), nargs="+", default=[4], help="concurrent workers")
     parser.add_argument("--only", choices=WORKERS, nargs="+", default=WORKERS)
     args = parser.parse_args()
@@ -90,7 +90,7 @@ def main():
         server = deployment.Server(stack, "default_toast_compression = lz4", tcp=True)  # as the inbox has it
         for _ in range(args.rounds):
             for (name, jobs), runs in rates.items():
-                runs.append(measure(server, *cases[name], jobs, args.events))
+                runs.append(measure(server, *cases[name], jobs, args.events, args.warm_up))
                 print("%-24s %4d %10.0f" % (name, jobs, runs[-1]), file=sys.stderr, flush=True)
     print("\nPayments a second. Each was booked once.\nworker                   jobs     median    slowest    fastest")
     for (name, jobs), runs in rates.items():

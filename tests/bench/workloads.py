@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 import time
 
-from bench import BUILD, EMPTY, HERE, PATH, PROCESSES, SECRET, Cluster, Responders, cpu, pss_mb, sh
+from bench import BUILD, EMPTY, EVENT, HERE, PATH, PROCESSES, SECRET, Cluster, Responders, cpu, pss_mb, sh
 
 # The mode of load.c, connections, milliseconds of latency.
 WORKLOADS = [*((mode, connections, 0) for mode in ("new", "repeat", "ignored", "bound", "mix") for connections in (1, 4, 16, 64)),
@@ -68,7 +68,7 @@ class Side:
             self.work(600)
 
     def send(self, count):
-        got = json.loads(sh(BUILD + "/load", "-n", str(count), "-c", str(self.connections), "-m", "new" if self.mode == "worker" else self.mode,
+        got = json.loads(sh(BUILD + "/load", "-e", EVENT, "-n", str(count), "-c", str(self.connections), "-m", "new" if self.mode == "worker" else self.mode,
                             "-r", str(1 if self.mode == "repeat" else time.time_ns()), *self.responders.to, "/shops/a" if self.mode == "tenants" else PATH))
         assert got["good"] == count, got
         self.sent += count
