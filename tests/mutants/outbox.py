@@ -104,7 +104,7 @@ MUTANTS = {
          ["forward/test_resend.py::Latest::test_superseded_forwards_keep_their_history"]),
         ("latest: an older event is sent after a newer one", [("src/outbox/forward/verdict.c", "return a->facts.superseded ?", "return false ?")],
          ["forward/test_arrival_order.py::Latest::test_newer_event_during_a_crashed_attempt"]),
-        ("latest: a newer event overlaps an open transaction", [("src/outbox/queue/record.sql", "given.id FOR UPDATE", "given.id FOR NO KEY UPDATE")],
+        ("latest: a newer event overlaps an open transaction", [("src/outbox/queue/record.sql", "r.id FOR UPDATE", "r.id FOR NO KEY UPDATE")],
          ["forward/test_arrival_order.py::Latest::test_open_transaction_is_not_superseded"]),
     ),
     7: (
