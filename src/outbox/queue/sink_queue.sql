@@ -15,8 +15,15 @@
 -- import: postgres/db.sql
 
 -- part: sink_queue_held
--- The destinations that get no messages.
-SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
+-- The destinations that get no messages. Further conditions may follow.
+SELECT name FROM hookonce_sinks WHERE (paused_at IS NOT NULL OR gone OR throttled_until > now())
+
+-- part: sink_queue_is_open
+-- The sink wanted.name is not held, and its endpoint in $forwards is not paused.
+(
+  -- include: sink_queue_held
+  AND name = wanted.name) IS NULL
+AND (SELECT true FROM hookonce_pauses WHERE endpoint = $forwards ->> wanted.name) IS NULL
 
 -- part: sink_queue_overtaken
 -- An earlier event than the head q has been stored late or resent, and will take its place.
