@@ -20,7 +20,7 @@ MUTANTS = {
          ["forward/test_examples.py::Crashes::test_php"]),
         ("a resend misses what was retrying during the backup", [("src/admin/messages.sql", "OR $is_resend AND created_at", "OR false AND $is_resend AND created_at")],
          ["forward/test_resend.py::Period::test_all_that_was_unfinished"]),
-        ("pause: forwards are sent", [("src/outbox/queue/sink_queue.sql", "endpoint = $forwards ->> wanted.name", "false")],
+        ("pause: forwards are sent", [("src/outbox/queue/sink_queue.sql", "WHERE endpoint = $forwards", "WHERE false AND endpoint = $forwards")],
          ["worker/test_pause.py::Quick::test_forwards"]),
         ("pause: a tenant's forwards are sent", [("src/outbox/queue/claim.sql", "WHERE endpoint = concat(", "WHERE false AND endpoint = concat(")],
          ["sites/test_tenants.py::Forwards::test_pausing_a_tenant_and_a_section"]),
