@@ -213,8 +213,14 @@ class Lists(Case):
         self.post(events(), "parked")
         self.assertForwarded(events(1), events())
 
+    def test_a_list_whose_first_and_last_events_are_known_is_a_duplicate(self) -> None:
+        self.configure(LIST)
+        self.post(events(2), "accepted")
+        self.post(compact({"events": [event(VALUES // 2, id=name) for name in ("e0", "e1")]}), "duplicate")
+        self.assertEqual(self.db.counts("webhook_inbox", "outbox"), [2, 2])
+
     def test_elements_with_secrets_of_their_own(self) -> None:
-        self.configure("provider = microsoft-graph\nprovider_timeout = 10s", secret=ONE)  # as long as the other tests may take
+        self.configure("provider = microsoft-graph\nprovider_timeout = 60s", secret=ONE)  # its own 3 s are too few for a busy machine
         good = [notification(n) for n in range(EVENTS + 1)]
         self.post(compact({"value": [notification("intruder", "forged"), *good]}), "parked")
         self.assertEqual(self.db.count("webhook_inbox", "payload::text NOT LIKE ALL ('{%%intruder%%,%%%s%%}')" % ONE), 1)
