@@ -270,7 +270,7 @@ class Sinks(Case):
         for lines in "event_type = *Paid", "aggregate_type = *x", "evnt_type = Paid", "timeout = 30\nevent_type = *Paid", "when = body:a b":
             self.assertFalse(self.other_sink_works(lines), lines)
 
-    @hook.long
+    @hook.slow
     def test_every_key(self):
         for key in (key for key in self.keys() if key.place == FORWARD):
             with self.subTest(key.name):

@@ -141,6 +141,7 @@ class Property(Case):
             self.assertEqual([error for error in errors if given.get("cause", "") not in error], [], (action, args))
         return len(expected)
 
+    @hook.slow
     def test_the_same_filters_select_the_same_events(self):
         for seed in hook.seeds(os.environ.get("FILTER_SEEDS", "1")):
             rng = random.Random(seed)

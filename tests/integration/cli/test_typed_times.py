@@ -34,6 +34,7 @@ class Times(ActionCase):
         super().setUp()
         self.dead_events("before", "at", "now")
 
+    @hook.slow
     def test_against_python(self):
         rng = random.Random(1)
         for name, day in ZONES.items():

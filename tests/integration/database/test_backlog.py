@@ -278,7 +278,7 @@ class Backlog(hook.Case):
             """SELECT event_id, to_char(processed_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') FROM hookonce_receipts""")}, expected)
         self.assertEqual({name: json.loads(self.output("show --json " + name))[0]["processed"] for name in expected}, expected)
 
-    @hook.long
+    @hook.slow
     def test_a_history_is_read_in_bulk(self):
         """An export looks up each event's forwards once. A filter that finds nothing looks up hardly any.
         Each reads an event's two messages once, and its receipt at most twice."""

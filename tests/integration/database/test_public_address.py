@@ -149,6 +149,7 @@ class PublicAddress(hook.Case):
         self.configure(hook.ENDPOINT, parameters="?port=1")
         self.send("evt_5", 503)
 
+    @hook.slow
     def test_an_alert_without_the_error_names_the_step(self):
         message = pathlib.Path(self.dir, "message")
         self.configure(hook.ENDPOINT, "[alerts]", "command = cat >%s" % message, "state = %s/alerts" % self.dir)

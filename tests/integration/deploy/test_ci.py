@@ -25,6 +25,7 @@ def steps_of_workflow(name: str) -> list[str]:
 
 
 class Mirror(unittest.TestCase):
+    @hook.slow
     def test_a_release_that_has_left_the_mirror_comes_from_the_archive(self):
         with tempfile.TemporaryDirectory() as directory:
             def source():
@@ -62,6 +63,7 @@ class NotRunning(unittest.TestCase):
 
 
 class Failures(unittest.TestCase):
+    @hook.slow
     def test_a_report_has_what_hookonce_printed(self):
         run = subprocess.run(["pytest-3", "-n", "1", "--color=no", "tests/data/failing.py"], cwd=ROOT, capture_output=True, text=True,
                              env={**os.environ, "PYTEST_ADDOPTS": ""}, timeout=hook.PATIENCE)

@@ -97,7 +97,7 @@ class Demo(unittest.TestCase):
 
     FRESH = ("200 processed", "200 duplicate", "400 signature_mismatch", "200 accepted")
 
-    @hook.long
+    @hook.slow
     def test_once(self):
         """ONCE=1: new, duplicate, refused, one payment; ends with 0; nothing is left. Also
         where everybody may enter, with a taken port, and with a user's settings for another server."""

@@ -130,7 +130,7 @@ class Install(unittest.TestCase):
                                            env={"PATH": os.environ["PATH"], "CC": "other-cc"})
         self.assertRegex(plan, "(?m)^other-cc .* -c ")
 
-    @hook.long
+    @hook.slow
     def test_old_libraries_stop_the_build(self):
         headers = {"curl/curlver.h": "LIBCURL_VERSION_NUM 0x074c01", "json-c/json_c_version.h": "JSON_C_VERSION_NUM 0x0e00",
                    "libpq-fe.h": "LIBPQ_FE_H", "openssl/opensslv.h": "OPENSSL_VERSION_NUMBER 0x1010117fL"}

@@ -121,7 +121,7 @@ class Table(Forward):
             self.cli(*args, "--note", "this action", "--yes")
             return [row[0] for row in self.db.sql("SELECT DISTINCT event_id COLLATE \"C\" FROM hookonce_history WHERE what LIKE '%this action' ORDER BY 1")]
 
-    @hook.long
+    @hook.slow
     def test_lists_counts_and_findings(self):
         states = {name: state for name, (state, *_) in EVENTS.items()}
         self.assertEqual({row["event_id"]: row["state"] for row in self.rows("list")}, states)

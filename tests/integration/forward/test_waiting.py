@@ -132,7 +132,7 @@ class Tenants(Forward):
         self.db.sql("INSERT INTO hookonce_pauses (endpoint, paused_by) VALUES ('shops/d', 'anna')")
         self.assertEqual(self.sent(), ["b1", "c1", "a1", "b2", "c2", "a2", "b3"])
 
-    @hook.long
+    @hook.slow
     def test_cost_does_not_grow_with_their_number(self):
         count, costs = 300, []
         self.shops(["t%d" % n for n in range(count)], "concurrency = 1")
