@@ -78,7 +78,7 @@ ROWS = {
     "outbox.py": Row("$PYTHON outbox.py --rounds 1 --sizes 10 --messages 50 --events 5 --outage 1 --timeout 1s",
                      ["50 in 50 aggregates, alone #/s", "10 pending #/s", " 50 ms receiver, failure mixed # healthy/s", "receiver down .*: # requests"]),
     "planning.py": Row("$PYTHON planning.py", ["Payment, other schema #", "Forward, new session: receive statement #"]),
-    "preset_costs.py": Row("$PYTHON preset_costs.py --rounds 1 --events 32 --stored 100", [".*stripe.* #"]),
+    "preset_costs.py": Row("$PYTHON preset_costs.py --rounds 1 --events 32 --stored 100", ["hookonce +on +plain .*#", "hookonce +off +public-key .*#"]),
     "restore.py": Row('$PYTHON commands.py --events 1000 --shell "$PYTHON restore.py"', [" # s hookonce backup restore", " # s hookonce backup resume"], namespaces),
     "sites.py": Row("$PYTHON sites.py --sites 4 --hung 2 --reps 1 --deliveries 8 --seconds 0.5 --thin-seconds 0.2",
                     ["cost schemas 8 first # ms", "thin databases 4 first # ms", "paused 2 spool healthy: median # ms"], root),
