@@ -8,8 +8,9 @@
 
 #include "inbox/request.h"
 
-/* Fills r->keys, in one round trip or none. */
-enum status receipt_keys_choose(struct db *db, struct request *r) MUST_CHECK;
+/* Fills the keys of up to DB_BATCH_MAX requests, usually with one statement or none. */
+enum status receipt_keys_choose(struct db *db, int statement_ms, struct request *const *requests,
+                                int count) MUST_CHECK;
 /* Gives the request's i-th event its chosen key, if it has one. */
 void receipt_key_apply(const struct request *r, int i, struct event *event);
 
@@ -19,8 +20,10 @@ bool receipt_key_is_missing(const struct event *event) MUST_CHECK;
 /* Opens that review for a committed receipt, unless the endpoint has had one. A failure is only
  * logged: the event is safe, and the next such event tries again. */
 void receipt_key_report_missing(struct db *db, const struct receipt *receipt);
-/* Returns whether a single event cannot be stored without receipt_keys_choose. */
-bool receipt_key_needs_query(const struct request *r) MUST_CHECK;
+/* Returns whether a request's only event cannot be stored without receipt_keys_choose. */
+bool receipt_key_needs_query(const struct request *r, const struct event *event) MUST_CHECK;
+/* Returns whether the responder fetches the request's event from the provider. */
+bool receipt_key_is_fetched(const struct request *r) MUST_CHECK;
 
 /* A recurring event whose request failed. */
 struct missed_event {

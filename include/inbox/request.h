@@ -55,9 +55,8 @@ struct request {
     bool replayed;                 /* read from the spool: the provider will not retry it */
     const char *challenge;         /* the provider's challenge, which is not recorded; NULL: none */
     int64_t spooled_ms;            /* how long it waited in the spool */
-    const char **keys;        /* chosen for each event (receipt_key.h); it and each may be NULL */
-    struct db_rows *key_rows; /* owns the texts of keys */
-    bool ambiguous_key;       /* one of them may be another event's */
+    char **keys;        /* chosen for each event (receipt_key.h); it and each may be NULL */
+    bool ambiguous_key; /* one of them may be another event's */
     struct receive_result result;
     const char *db_error;   /* the database's error, or "" */
     const char *conf_error; /* what is wrong with the configuration, or "" */
@@ -98,9 +97,10 @@ enum status request_describe(const struct request *r, event_writer *add, void *o
 /* Returns the key that was chosen for the i-th event, or else its id. */
 const char *request_key(const struct request *r, int i, const struct event *event);
 void request_forget_keys(struct request *r);
-/* Gives a single event the key that a query has returned, if any. Takes over the rows, which may be
- * NULL. ST_NOMEM. */
-enum status request_take_key(struct request *r, struct db_rows *rows) MUST_CHECK;
+/* Gives the i-th event a copy of the key. ST_NOMEM. */
+enum status request_set_key(struct request *r, int i, const char *key) MUST_CHECK;
+/* Gives a single event the key that a query has returned, if any. ST_NOMEM. */
+enum status request_take_key(struct request *r, const struct db_rows *rows) MUST_CHECK;
 
 /* Returns the request context as a parent for further members. Check r->context for a failure. */
 struct jsonbuild request_open_context(struct request *r);

@@ -16,8 +16,15 @@ struct store_state {
 /* Returns whether the event is lost unless the database takes it now. */
 bool store_is_last_chance(const struct request *r) MUST_CHECK;
 
-/* Returns whether the request needs no query besides its receive statement, as a batch requires. */
-bool store_takes_one_statement(const struct request *r) MUST_CHECK;
+/* Returns whether a request needs nothing but store_look_up and its receive statement, as a batch
+ * requires. event is its only event. */
+bool store_suits_batch(const struct request *r, const struct event *event) MUST_CHECK;
+/* Returns whether such a request cannot be stored without store_look_up. */
+bool store_needs_lookup(const struct request *r, const struct event *event) MUST_CHECK;
+/* Checks the signatures that may be used once, and chooses the keys, for up to DB_BATCH_MAX
+ * requests. This can be repeated. statement_ms: as in struct db_limits. */
+enum status store_look_up(struct db *db, int statement_ms, struct request *const *requests,
+                          int count) MUST_CHECK;
 
 /* Commits the request, and repeats the whole transaction when that may help: twice at most, or
  * until the deadline where the provider never repeats a request. After a failure,

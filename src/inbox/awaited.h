@@ -11,8 +11,7 @@
 
 /* Returns whether the request may be a retry that its id alone would not bring to its receipt. */
 bool awaited_needs_key(const struct request *r) MUST_CHECK;
-/* Chooses the key of such a request. Call it after receipt_keys_choose, whose choice it overrules.
- */
+/* Chooses the key of such a request. Call it after store_look_up, whose choice it overrules. */
 enum status awaited_choose_key(struct db *db, struct request *r) MUST_CHECK;
 
 /* A request whose object the responder fetches is a new event if that object has changed. Once its

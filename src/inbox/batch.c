@@ -1,7 +1,8 @@
 /* Round trips, statements and commits are most of what a request costs, and after an outage many
  * requests arrive at once. A batch puts them into as few statements as it can, and sends those in
  * one round trip. If a statement fails, each of its requests gets one of its own, so a failure
- * harms no other request. A batch that turns slow is given up.
+ * harms no other request. A batch that turns slow is given up. If the requests need look-ups
+ * first, they share those round trips too.
  *
  * Each statement is a transaction. It locks all its receipts in key order, and then the objects of
  * its events in the order of their ids, so batches, lists and single requests cannot deadlock. */
@@ -9,7 +10,9 @@
 
 #include "common/clock.h"
 #include "duplicates.h"
+#include "inbox/objects.h"
 #include "inbox/pipeline.h"
+#include "inbox/receipt_key.h"
 #include "plan.h"
 #include "postgres/db_read_only.h"
 
@@ -26,6 +29,8 @@ enum {
 
 struct batch_item {
     struct request *request;
+    struct event element; /* the only event of a list, which the item owns */
+    struct event event;   /* a shallow copy of that or of the request's event, which gets the key */
     struct plan plan;
     struct type_record *type; /* NULL: no handler runs */
     const char *object;       /* the id of the object that its handler locks, or "" */
@@ -33,44 +38,53 @@ struct batch_item {
     struct receive_item item;
 };
 
-/* Returns whether the request needs no query besides its statement, and then its plan. */
-static bool plan_batched(const struct request *r, struct plan *plan)
+static void batch_item_release(struct batch_item *b)
 {
-    if (!store_takes_one_statement(r))
+    event_release(&b->element);
+}
+
+/* Returns whether the request has one event that suits a batch, and then fills in that event, its
+ * plan and its type. b must be zeroed, and be released in either case. */
+static bool plan_batched(struct store_state *state, const struct request *r, struct batch_item *b)
+{
+    const struct event_source *list = &r->elements;
+
+    if (list->get != NULL && (list->count != 1 || list->get(list->self, 0, &b->element) != ST_OK))
         return false;
-    *plan = plan_event(r, &r->event, clock_ms() + BATCH_MS);
+    b->event = list->get != NULL ? b->element : r->event;
+    if (!store_suits_batch(r, &b->event))
+        return false;
+    b->plan = plan_event(r, &b->event, clock_ms() + BATCH_MS);
+    b->type = plan_history(&b->plan, state, r, &b->event);
     return true;
 }
 
 int batch_room(struct store_state *state, const struct request *r)
 {
-    const struct type_record *type;
-    struct plan plan;
+    SCOPED(batch_item) b = {0};
 
-    if (!plan_batched(r, &plan))
+    if (!plan_batched(state, r, &b))
         return 1;
-    type = plan_history(&plan, state, r);
-    if (type == NULL || type->binding == BINDING_NONE)
+    if (b.type == NULL || b.type->binding == BINDING_NONE)
         return DB_BATCH_MAX;
-    if (type_history_is_bound(type))
-        return type_history_room(type);
-    return type_history_is_new(type) && plan.handler != NULL ? UNTRIED_ROOM : 1;
+    if (type_history_is_bound(b.type))
+        return type_history_room(b.type);
+    return type_history_is_new(b.type) && b.plan.handler != NULL ? UNTRIED_ROOM : 1;
 }
 
-/* Returns whether the request can be in a batch, and then fills b. */
-static bool describe(struct store_state *state, struct request *r, struct batch_item *b)
+/* Completes an item whose key has been chosen. Returns false without memory. */
+static bool describe(struct batch_item *b)
 {
-    struct receipt receipt;
-    bool locks_object;
-
-    if (!plan_batched(r, &b->plan) || request_receipt(r, &receipt) != ST_OK)
-        return false;
-    plan_item(&b->plan, &receipt, &b->item);
-    b->request = r;
-    b->type = plan_history(&b->plan, state, r);
-    locks_object =
+    const bool locks_object =
         b->type != NULL && (b->plan.handler != NULL || b->type->binding == BINDING_SHARED);
-    b->object = locks_object ? pipeline_object(&r->event) : "";
+    struct receipt receipt;
+
+    if (request_receipt(b->request, &receipt) != ST_OK)
+        return false;
+    receipt_key_apply(b->request, 0, &b->event);
+    receipt.event = &b->event;
+    plan_item(&b->plan, &receipt, &b->item);
+    b->object = locks_object && !receipt.ordered ? pipeline_object(&b->event) : "";
     return true;
 }
 
@@ -104,10 +118,13 @@ static int compare_items(const void *a, const void *b)
 static void form_statements(struct batch_item **all, int count)
 {
     struct receive_item *items[DB_BATCH_MAX];
+    int last_slow = count;
 
     for (int i = 0; i < count; i++) {
         items[i] = &all[i]->item;
-        items[i]->statement = pipeline_first_fit(items, i, all[i]->may_be_slow ? count + i : 0);
+        items[i]->statement = pipeline_first_fit(items, i, all[i]->may_be_slow ? last_slow : 0);
+        if (all[i]->may_be_slow)
+            last_slow = items[i]->statement;
     }
     qsort(all, (size_t)count, sizeof(struct batch_item *), compare_items);
 }
@@ -119,7 +136,7 @@ static struct db_limits limits_of(struct batch_item *const *all, int count)
 
     for (int i = 0; i < count; i++) {
         const struct request *r = all[i]->request;
-        bool copy = strcmp(r->event.id, all[0]->request->event.id) == 0;
+        bool copy = strcmp(all[i]->event.id, all[0]->event.id) == 0;
         int most = copy && !all[i]->may_be_slow ? BATCH_MS : STATEMENT_MS;
 
         if (all[i]->plan.mode == PLAN_AUTO && r->endpoint->deadline_ms < most)
@@ -147,11 +164,15 @@ static int64_t deadline_of(struct batch_item *const *all, int count)
 
 static void mark_stored(const struct batch_item *b)
 {
+    struct receive_result *result = &b->request->result;
+
     b->request->stored = true;
     b->request->ran_separately =
         b->item.functions != FUNCTIONS_NONE || item_needs_own_statement(&b->item);
     b->request->tries = 1;
-    item_result(&b->item, &b->request->result);
+    item_result(&b->item, result);
+    result->elements = b->request->elements.count;
+    result->duplicates = result->elements > 0 && result->outcome == OUTCOME_DUPLICATE;
 }
 
 /* Runs one round trip. *committed counts the items before the transaction that failed. */
@@ -231,12 +252,33 @@ static bool count_duplicates(struct db *db, struct batch_item *const *all, int c
     return db_connected(db) && status != ST_DB_TIMEOUT;
 }
 
+static enum status look_up(struct db *db, struct batch_item *const *all, int count)
+{
+    struct request *requests[DB_BATCH_MAX];
+    int n = 0;
+
+    for (int i = 0; i < count; i++) {
+        if (store_needs_lookup(all[i]->request, &all[i]->event))
+            requests[n++] = all[i]->request;
+    }
+    if (n == 0)
+        return ST_OK;
+    TRY(db_ready(db));
+    return store_look_up(db, limits_of(all, count).statement_ms, requests, n);
+}
+
 static bool store_items(struct db *db, const struct store_state *state, struct batch_item **all,
                         int count)
 {
     int n = 0;
 
     db_until(db, deadline_of(all, count));
+    if (look_up(db, all, count) != ST_OK)
+        return false;
+    for (int i = 0; i < count; i++) {
+        if (!describe(all[i]))
+            return false;
+    }
     if (state->duplicates == STORM && !count_duplicates(db, all, count))
         return false;
     for (int i = 0; i < count; i++) {
@@ -260,6 +302,16 @@ bool batch_helps(const struct store_state *state, int count)
     return count > 1 || state->duplicates == STORM;
 }
 
+/* Returns whether the i-th request must wait until an earlier one has been stored. */
+static bool follows_another(struct request *const *all, int i)
+{
+    for (int earlier = 0; earlier < i; earlier++) {
+        if (objects_are_same(all[earlier], all[i]))
+            return true;
+    }
+    return false;
+}
+
 bool batch_store(struct db *db, struct store_state *state, struct request *const *all, int count)
 {
     struct batch_item *items = calloc((size_t)count, sizeof(*items));
@@ -270,7 +322,8 @@ bool batch_store(struct db *db, struct store_state *state, struct request *const
     if (items == NULL)
         return true;
     for (int i = 0; i < count && n < DB_BATCH_MAX; i++) {
-        if (describe(state, all[i], &items[i]))
+        items[i].request = all[i];
+        if (!follows_another(all, i) && plan_batched(state, all[i], &items[i]))
             order[n++] = &items[i];
     }
     db_obey_read_only(db, true);
@@ -279,6 +332,8 @@ bool batch_store(struct db *db, struct store_state *state, struct request *const
     db_obey_read_only(db, false);
     if (db_connected(db))
         state->down_since = 0;
+    for (int i = 0; i < count; i++)
+        batch_item_release(&items[i]);
     free(items);
     return went_well;
 }

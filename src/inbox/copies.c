@@ -1,5 +1,6 @@
 #include "inbox/copies.h"
 
+#include "common/jsonpath.h"
 #include "inbox/copies.sql.h"
 #include "inbox/event_filter.h"
 
@@ -58,20 +59,20 @@ bool copies_are_noted(const struct request *r)
     return r->endpoint->policy.scheme->shared_id != NULL && request_has_in_context(r, MEMBER);
 }
 
-enum status copies_choose_key(struct db *db, struct request *r)
+static enum status describe_claim(const struct request *r, struct digest_claim *claim)
 {
-    static const struct db_limits until_deadline = {.by_index = true};
-    struct db_rows *rows = NULL;
-
     if (!copies_are_noted(r) || strcmp(request_key(r, 0, &r->event), r->event.id) != 0)
         return ST_OK;
-    TRY(db_transaction(db, &until_deadline,
-                       SQL(copies_claim, .provider = TEXT(r->endpoint->policy.scheme->provider),
-                           .endpoint = TEXT(r->endpoint->name), .event_id = TEXT(r->event.id),
-                           .context = JSON(r->context.data)),
-                       &rows));
-    return request_take_key(r, rows);
+    claim->sql = SQL_TEXT(copies_claim);
+    BIND(&claim->params, copies_claim, .provider = TEXT(r->endpoint->policy.scheme->provider),
+         .endpoint = TEXT(r->endpoint->name), .event_id = TEXT(r->event.id),
+         .context = JSON(r->context.data));
+    snprintf((char *)claim->order, sizeof(claim->order), "%s",
+             jsonpath_find(r->context.data, MEMBER));
+    return ST_OK;
 }
+
+const struct digest_kind copies_digest = {describe_claim, request_take_key};
 
 enum status copies_find_key(struct db *db, const struct db_limits *limits, const char *endpoint,
                             char *id, size_t room)

@@ -1,9 +1,11 @@
 #include "inbox/objects.h"
 
 #include "common/clock.h"
+#include "common/jsonpath.h"
 #include "provider/id_rules.h"
 
 #include <limits.h>
+#include <string.h>
 
 enum { DIGEST_BYTES = 16 };
 
@@ -74,4 +76,12 @@ enum status objects_note(struct request *r)
     else if (r->elements.count > 0)
         TRY(note_list(r, context));
     return buf_status(&r->context, ST_NOMEM);
+}
+
+bool objects_are_same(const struct request *a, const struct request *b)
+{
+    return objects_are_noted(a->endpoint) && request_has_in_context(a, "object") &&
+           request_has_in_context(b, "object") &&
+           strncmp(jsonpath_find(a->context.data, "object"),
+                   jsonpath_find(b->context.data, "object"), 1 + 2 * DIGEST_BYTES) == 0;
 }

@@ -61,7 +61,7 @@ enum status parsed_receipt_describe(struct request *r)
 enum status parsed_receipt_find(struct db *db, struct request *r)
 {
     static const struct db_limits until_deadline = {.by_index = true};
-    struct db_rows *rows = NULL;
+    SCOPED(db_rows) *rows = NULL;
 
     if (r->event.unreadable == NULL || !request_has_in_context(r, MEMBER))
         return ST_OK;

@@ -45,11 +45,11 @@ struct plan plan_event(const struct request *r, const struct event *event, int64
 }
 
 struct type_record *plan_history(const struct plan *plan, struct store_state *state,
-                                 const struct request *r)
+                                 const struct request *r, const struct event *event)
 {
     if (plan->mode != PLAN_SYNC && plan->mode != PLAN_AUTO)
         return NULL;
-    return type_history_find(&state->types, r->endpoint->section, r->event.type);
+    return type_history_find(&state->types, r->endpoint->section, event->type);
 }
 
 void plan_item(const struct plan *plan, const struct receipt *receipt, struct receive_item *item)

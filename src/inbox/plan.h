@@ -29,7 +29,7 @@ int plan_effect_ms(const struct request *r, int64_t deadline);
 
 /* Returns the history of the request's type; NULL if the plan runs no handler. */
 struct type_record *plan_history(const struct plan *plan, struct store_state *state,
-                                 const struct request *r);
+                                 const struct request *r, const struct event *event);
 
 /* Describes the planned statement, for a batch or a list. */
 void plan_item(const struct plan *plan, const struct receipt *receipt, struct receive_item *item);

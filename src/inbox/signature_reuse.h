@@ -4,10 +4,10 @@
 #ifndef HOOKONCE_SIGNATURE_REUSE_H
 #define HOOKONCE_SIGNATURE_REUSE_H
 
-#include "inbox/request.h"
+#include "inbox/digest_claim.h"
 
 /* Does nothing for a signature without a digest (scheme.h). ST_SIG_REUSED: it came with other
  * events before. */
-enum status signature_reuse_check(struct db *db, const struct request *r) MUST_CHECK;
+extern const struct digest_kind signature_reuse_digest;
 
 #endif

@@ -64,11 +64,22 @@ SELECT pg_catalog.num_nulls(
 -- include: db_no_seqscan
 )
 
--- part: db_fixed_plan_settings
+-- part: db_generic_plan
 -- include: db_no_seqscan
+, pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true)
+
+-- name: db_planned_once
+-- with: transaction
+-- The settings for db_limits.planned_once. PostgreSQL plans a statement for each execution if that promises a cheaper
+-- plan, and it underestimates what planning a long statement costs.
+-- include: db_settings_begin
+-- include: db_generic_plan
+)
+
+-- part: db_fixed_plan_settings
+-- include: db_generic_plan
 , pg_catalog.set_config('enable_bitmapscan', 'off', true)
 , pg_catalog.set_config('enable_sort', 'off', true)
-, pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true)
 
 -- name: db_fixed_plan
 -- with: transaction

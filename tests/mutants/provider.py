@@ -147,7 +147,7 @@ MUTANTS = {
          ["receive/test_bodies.py::Forms::test_unreadable"]),
     ),
     10: (
-        ("an own id hides the preset's previous id", [("src/inbox/receipt_key.c", "same || *key == NULL", "true")],
+        ("an own id hides the preset's previous id", [("src/inbox/receipt_key.c", "same || r->keys == NULL", "true || r->keys == NULL")],
          ["upgrade/test_release48_gateways.py::PreviousIds::test_own_id"]),
         ("the retry of an applied variant is a new event", [("src/inbox/receipt_key.c", "db_rows_count(found) > 0", "false")],
          ["upgrade/test_release48_gateways.py::PreviousIds::test_a_variant_is_applied_and_then_retried"]),

@@ -93,6 +93,13 @@ class Single(Case):
         self.recover()
         self.assertEqual(self.applied(), "ABABC")
 
+    def test_lists(self):
+        """Each receipt has only its own note, or a list's receipts would grow with the square of its length."""
+        self.endpoint(STATES + "each = body\n")
+        self.post([A], [state("x", door=2), B], [A], [A], [C, A], [C, A])
+        self.assertEqual(self.applied(), "AxBACA")
+        self.assertEqual(self.db.count("webhook_inbox", "request ? 'object' AND NOT request ? 'objects'"), 6)
+
     @hook.long
     def test_concurrent_and_batched(self):
         self.endpoint(STATES)
