@@ -12,6 +12,7 @@
 struct type_record {
     uint32_t hash;        /* 0: unused */
     enum binding binding; /* as the last statement found it; BINDING_UNKNOWN after a failure */
+    bool was_batched;     /* without that, fires_trigger is unknown */
     bool fires_trigger;   /* a user's trigger, as the last batch found it */
     int last_us;          /* the function's last run; 0: none */
     int longest_us;       /* its longest recent run */

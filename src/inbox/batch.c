@@ -35,6 +35,7 @@ struct batch_item {
     struct type_record *type; /* NULL: no handler runs */
     const char *object;       /* the id of the object that its handler locks, or "" */
     bool may_be_slow;         /* it runs a function by itself, or locks an ordered forward */
+    bool stays;               /* the batch runs its statement */
     struct receive_item item;
 };
 
@@ -97,7 +98,9 @@ static bool prepare(struct batch_item *b)
     if (bound && (b->item.receipt.ordered || type_history_room(b->type) == 1))
         return false;
     b->item.functions = bound ? functions_for(b->type->binding) : FUNCTIONS_NONE;
-    b->item.fires_trigger = b->type != NULL && b->type->fires_trigger;
+    /* A statement leaves out several events that fire a trigger. Later ones would overtake them. */
+    b->item.fires_trigger = b->type != NULL && (b->type->fires_trigger ||
+                                                (b->item.receipt.ordered && !b->type->was_batched));
     b->may_be_slow = b->item.functions == FUNCTIONS_ANY || b->item.receipt.ordered;
     return item_prepare(&b->item) == ST_OK && !item_parks(&b->item);
 }
@@ -192,6 +195,7 @@ static enum status commit_items(struct db *db, const struct db_limits *limits,
             mark_stored(all[i]);
         if (all[i]->type != NULL) {
             type_history_applied(all[i]->type, &items[i]->progress.run);
+            all[i]->type->was_batched = true;
             all[i]->type->fires_trigger = items[i]->progress.fires_trigger;
         }
     }
@@ -267,8 +271,20 @@ static enum status look_up(struct db *db, struct batch_item *const *all, int cou
     return store_look_up(db, limits_of(all, count).statement_ms, requests, n);
 }
 
-static bool store_items(struct db *db, const struct store_state *state, struct batch_item **all,
-                        int count)
+/* Returns whether an ordered event would overtake an earlier request that is to be stored alone. */
+static bool overtakes(const struct batch_item *first, const struct batch_item *b)
+{
+    for (const struct batch_item *other = first; b->item.receipt.ordered && other < b; other++) {
+        if (!other->stays && !other->request->stored)
+            return true;
+    }
+    return false;
+}
+
+/* first begins the array of all items, in the order of arrival. all lists those that suit a batch.
+ */
+static bool store_items(struct db *db, const struct store_state *state,
+                        const struct batch_item *first, struct batch_item **all, int count)
 {
     int n = 0;
 
@@ -282,7 +298,8 @@ static bool store_items(struct db *db, const struct store_state *state, struct b
     if (state->duplicates == STORM && !count_duplicates(db, all, count))
         return false;
     for (int i = 0; i < count; i++) {
-        if (!all[i]->request->stored && prepare(all[i]))
+        all[i]->stays = !all[i]->request->stored && !overtakes(first, all[i]) && prepare(all[i]);
+        if (all[i]->stays)
             all[n++] = all[i];
     }
     form_statements(all, n);
@@ -328,7 +345,7 @@ bool batch_store(struct db *db, struct store_state *state, struct request *const
     }
     db_obey_read_only(db, true);
     if (n > 0)
-        went_well = store_items(db, state, order, n);
+        went_well = store_items(db, state, items, order, n);
     db_obey_read_only(db, false);
     if (db_connected(db))
         state->down_since = 0;

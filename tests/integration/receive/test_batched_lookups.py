@@ -167,6 +167,45 @@ class ListsOfOne(Batched, copies.Case):
         self.assertCountEqual(self.db.sql("TABLE seen"), [("-%d" % n,) for n in range(1, 5)])
 
 
+class LeftOut(copies.Case):
+    """No ordered event overtakes one that its batch leaves out."""
+    provider = "hmac"
+
+    def start(self, *keys):
+        self.write_conf("[endpoint in]\npath = /in\nsecret = k\nforward = app\nprovider = hmac", *keys, self.sink("app", "order = body:house"))
+        self.r, self.serial = self.responder(), itertools.count()
+
+    def send(self, *events, after=()):
+        """Sends the events together, right after those of "after", and checks the order in which the route gets them."""
+        events = [{"house": 1, "id": next(self.serial), **event} for event in (*after, *events)]
+        answers = [self.r.request(*signed(event)) for event in events[:len(after)]]
+        began = time.monotonic()
+        answers += self.r.answers([signed(event) for event in events[len(after):]])
+        had_assistants = time.monotonic() - began >= 0.25  # they store a slow batch in parallel
+        self.assertEqual({answer.word for answer in answers}, {"accepted"})
+        compare = self.assertCountEqual if had_assistants else self.assertEqual
+        compare([json.loads(request.body) for request in self.dispatch()], events)
+
+    def test_a_second_state_of_an_object(self):
+        self.start(*STATES)
+        for _ in range(4):
+            self.send(*({"type": "state", "door": door} for door in (1, 1, 2)))
+
+    def test_an_event_with_a_function(self):
+        self.start(*HMAC, "id = body:id")
+        self.db.sql("CREATE FUNCTION f(jsonb) RETURNS void LANGUAGE sql AS 'SELECT'; INSERT INTO webhook_handlers VALUES ('hmac', 'bound', 'f(jsonb)')")
+        for _ in range(3):
+            self.send({"type": "bound"}, {"type": "other"}, {"type": "other"}, after=[{"type": "other"}] + [{"type": "bound"}] * 10)
+
+    def test_events_that_fire_a_trigger(self):
+        self.start(*HMAC, "id = body:id")
+        self.db.sql("CREATE FUNCTION t() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';"
+                    "CREATE TRIGGER audit AFTER INSERT ON webhook_inbox FOR EACH ROW EXECUTE FUNCTION t()")
+        self.send(*[{"type": "batched"}] * 4)
+        for name in "xyz":
+            self.send({"type": name}, {"type": name}, {"type": "batched"}, after=[{"type": name}])
+
+
 class Ordered(Batched, copies.Case):
     provider = "pagerduty"
 
