@@ -21,34 +21,34 @@ EXISTS (
      AND b.request -> 'object_us' > to_jsonb(
            coalesce((o.request ->> 'object_us')::bigint, (extract(epoch FROM o.received_at) * 1000000)::bigint)
            -- The retry of a list does not come after its own elements. This skips them without reading them.
-           + CASE WHEN o.request -> 'list' = asked.notes -> 'list' THEN later_elements ELSE 0 END)
-     AND (b.request -> 'list' = asked.notes -> 'list') IS NOT TRUE
+           + CASE WHEN o.request -> 'list' = lookup.notes -> 'list' THEN later_elements ELSE 0 END)
+     AND (b.request -> 'list' = lookup.notes -> 'list') IS NOT TRUE
      -- An event of another type with the same body reports the same state.
      AND b.payload <> o.payload
      -- A request that was signed together with the occurrence, or before the other event, is a retry or a replay.
-     AND (o.request -> 'signed_ms' = asked.notes -> 'signed_ms' OR b.request -> 'signed_ms' > asked.notes -> 'signed_ms') IS NOT TRUE
+     AND (o.request -> 'signed_ms' = lookup.notes -> 'signed_ms' OR b.request -> 'signed_ms' > lookup.notes -> 'signed_ms') IS NOT TRUE
      -- This limits the search until migrate has built the index hookonce_inbox_objects.
      AND b.received_at >= earliest)
 
 -- part: keys_of_request
 WITH clock AS (
-  SELECT arrived - make_interval(secs => asked.window_seconds + greatest(asked.signature_seconds, 0)) AS earliest,
-         arrived + make_interval(secs => asked.window_seconds + 60) AS latest -- a receipt is written after its arrival
-    FROM (SELECT now() - asked.age_ms * interval '1 millisecond') AS arrival (arrived)
+  SELECT arrived - make_interval(secs => lookup.window_seconds + greatest(lookup.signature_seconds, 0)) AS earliest,
+         arrived + make_interval(secs => lookup.window_seconds + 60) AS latest -- a receipt is written after its arrival
+    FROM (SELECT now() - lookup.age_ms * interval '1 millisecond') AS arrival (arrived)
 ), inbox AS NOT MATERIALIZED (
   SELECT event_id, event_type, payload, received_at, request, purged_digest,
          -- include: receipt_is_purged
          AS is_purged
-    FROM webhook_inbox AS w WHERE provider = asked.provider AND endpoint = asked.endpoint
+    FROM webhook_inbox AS w WHERE provider = lookup.provider AND endpoint = lookup.endpoint
 
 -- 1. Read the events, each with its object.
 ), listed AS (
   SELECT e.*, note ->> 'object' AS object, note -> 'object_us' AS object_us,
-         (SELECT jsonb_array_length(asked.notes -> 'objects')) - 1 - n AS later_elements,
+         (SELECT jsonb_array_length(lookup.notes -> 'objects')) - 1 - n AS later_elements,
          id IS DISTINCT FROM lag(id) OVER (PARTITION BY note ->> 'object' ORDER BY n) AS differs
-    FROM jsonb_to_recordset(asked.events) AS e (n integer, id text, recurs boolean, is_state boolean, type text, previous text,
+    FROM jsonb_to_recordset(lookup.events) AS e (n integer, id text, recurs boolean, is_state boolean, type text, previous text,
                                            previous_expires boolean, body text),
-         coalesce(asked.notes #> ARRAY['objects', n::text], asked.notes) AS note
+         coalesce(lookup.notes #> ARRAY['objects', n::text], lookup.notes) AS note
 
 -- 2. A state that returns within one list gets an id of its own, which is the same in the list's retry.
 ), counted AS (
@@ -118,6 +118,6 @@ SELECT n, CASE WHEN is_state AND object_changes THEN new_key ELSE coalesce(repea
 -- Starting this plan costs more than running it, so one statement serves a whole batch.
 SELECT place, keys.*
   FROM unnest($place, $provider, $endpoint, $events, $request, $window_seconds, $age_ms, $signature_seconds)
-       AS asked (place, provider, endpoint, events, notes, window_seconds, age_ms, signature_seconds), LATERAL (
+       AS lookup (place, provider, endpoint, events, notes, window_seconds, age_ms, signature_seconds), LATERAL (
        -- include: keys_of_request
        OFFSET 0) AS keys
