@@ -220,11 +220,15 @@ class Lists(Case):
         self.assertEqual(self.db.counts("webhook_inbox", "outbox"), [2, 2])
 
     def test_elements_with_secrets_of_their_own(self) -> None:
-        self.configure("provider = microsoft-graph\nprovider_timeout = 60s", secret=ONE)  # its own 3 s are too few for a busy machine
+        """The list goes through the spool, because a busy machine cannot store it within a request's five seconds."""
+        keys, spool = "provider = microsoft-graph\nspool = on", "spool = %s/spool" % self.dir
+        self.configure(keys, spool, secret=ONE, database="host=" + hook.NOWHERE)
         good = [notification(n) for n in range(EVENTS + 1)]
-        self.post(compact({"value": [notification("intruder", "forged"), *good]}), "parked")
-        self.assertEqual(self.db.count("webhook_inbox", "payload::text NOT LIKE ALL ('{%%intruder%%,%%%s%%}')" % ONE), 1)
-        self.assertEqual([json.loads(request.body) == {"value": good} for request in self.dispatch()], [True])
+        self.post(compact({"value": [notification("intruder", "forged"), *good]}), "spooled")
+        self.configure(keys, spool, secret=ONE)
+        self.drain_queue()
+        self.assertEqual(self.db.count("webhook_inbox", "is_parked AND payload::text NOT LIKE ALL ('{%%intruder%%,%%%s%%}')" % ONE), 1)
+        self.assertEqual([json.loads(request.body) == {"value": good} for request in self.app.requests], [True])
 
 
 @hook.slow
