@@ -1,4 +1,7 @@
-"""Guarantee 2: a gateway's notification joins a batch, unless its receipt may have an id that a batch does not look up."""
+"""Guarantee 2: a gateway's notification joins a batch, which also looks up the ids that its receipt may have."""
+import hashlib
+import json
+
 import gateways
 import hook
 
@@ -31,4 +34,10 @@ class GatewayBatches(hook.Case):
     def test_with_an_unsigned_field(self):
         """Release 1.7.0 stored these under a digest of all their fields."""
         for name in "liqpay", "redsys", "robokassa":
-            self.assertEqual(self.store(name, b"&extra=1"), COUNT, name)
+            hook.wait_for(lambda: self.store(name, b"&extra=1") == 1, 60, "a full batch of " + name)
+        for n in range(COUNT):
+            fields = {**gateways.payment("robokassa", "100%d" % n), "extra": "1"}
+            former_id = hashlib.sha256(json.dumps(fields, separators=(",", ":"), sort_keys=True).encode()).hexdigest()
+            self.db.sql("UPDATE webhook_inbox SET event_id = '%s' WHERE payload ->> 'InvId' = '%s'" % (former_id, fields["InvId"]))
+        self.assertEqual(self.notify("robokassa", b"&extra=1"), {"duplicate"})
+        self.assertEqual(self.db.sql("SELECT deliveries FROM webhook_inbox"), [("2",)] * COUNT)

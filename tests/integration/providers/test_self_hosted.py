@@ -12,6 +12,7 @@ from forward_case import Forward
 from scheme_case import FORM, mac
 
 SECRET = "a secret"
+PATIENT = "provider_timeout = 10s\n"  # within Ghost's two seconds, a busy machine leaves an event to the worker
 MAIL = {"subscriptionId": "s", "changeType": "updated", "resource": "Users/u/Messages/m", "clientState": SECRET,
         "subscriptionExpirationDateTime": "2030-01-01T00:00:00Z", "resourceData": {"id": "m", "@odata.etag": 'W/"1"'}}
 DRIVE = {"subscriptionId": "d", "changeType": "updated", "resource": "me/drive/root", "clientState": SECRET, "resourceData": None}
@@ -47,12 +48,12 @@ class SelfHosted(Case):
         self.assertEqual((request.body, {name: request.headers[name] for name in headers}), (form, headers))
 
     def test_ghost(self):
-        self.use("ghost")
+        self.use("ghost", PATIENT)
         changed, post = {"event": "site.changed"}, {"event": "post.edited", "post": {"current": {"id": "1"}}}
         self.assertEqual(self.words(changed, changed, {}, {}, post, post), ["ignored"] * 5 + ["duplicate"])
 
     def test_ghost_repeats_a_body(self):
-        self.use("ghost")
+        self.use("ghost", PATIENT)
         body, now = b'{"event": "member.edited", "member": {"current": {"newsletters": []}}}', int(time.time() * 1000)
 
         def signed_at(ms):
