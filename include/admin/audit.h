@@ -3,6 +3,7 @@
 #define HOOKONCE_ADMIN_AUDIT_H
 
 #include "admin/view.h"
+#include "conf/conf.h"
 #include "postgres/db.h"
 
 #define ACTOR_NAME_MAX    256
@@ -13,6 +14,7 @@ struct actor {
     char name[ACTOR_NAME_MAX];
     char command[ACTOR_COMMAND_MAX]; /* the change as a command line: "retry --endpoint shop" */
     const char *note;                /* may be NULL */
+    const struct conf *conf;         /* of the changed database, for admin/kept.h; may be NULL */
     int64_t at;                      /* when a change was made, in seconds since 1970; 0: now */
     bool unlogged;                   /* set when the role lacked the privilege to write the entry */
     bool truncated;                  /* command was too long, and ends in "..." */

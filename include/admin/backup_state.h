@@ -6,12 +6,10 @@
 
 #include "common/compiler.h"
 #include "conf/conf.h"
+#include "spool/spool_kept.h"
 #include <stdbool.h>
 #include <stdint.h>
 
-#define BACKUP_CONF      "/etc/hookonce.conf" /* whose database is dumped */
-#define BACKUP_STATE_DIR "/var/lib/hookonce-backup"
-#define BACKUP_STATE     BACKUP_STATE_DIR "/state"
 #define BACKUP_CRON_FILE "/etc/cron.d/hookonce-backup"
 #define BACKUP_TIMER     "hookonce-backup.timer"
 #define BACKUP_GUIDE     "operate/backup.md"

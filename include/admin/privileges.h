@@ -28,6 +28,8 @@ extern const struct privilege privileges[];
 /* Appends the GRANT statements for a set of roles. grantee: a quoted name. */
 void privileges_write(unsigned roles, const char *grantee, struct buf *sql);
 
+/* Finds out whether a role has been given any of the sets, itself or by a membership. */
+enum status privileges_has_any(struct db *db, const char *name, bool *has_any) MUST_CHECK;
 /* Grants the services' role its privileges, and sets *is_first if it had none. A role that has been
  * given some of the sets gets no other: the administrator may have separated the roles. Granting
  * its own again restores what a dropped object has lost. The session must be the table owner's. */

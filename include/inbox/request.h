@@ -67,6 +67,11 @@ struct request {
     int tries;              /* tries to store */
     int losses;             /* tries that lost the database session */
 
+    const char *stored_rules; /* those under which it was stored before a restore; or NULL */
+    /* In a restore: has a member for the key of each event that an operator has skipped; or NULL.
+     */
+    struct json_object *skipped;
+
     const struct store_limits *limits; /* on the current attempt to store; NULL: none */
 
     char handler_error[DB_ERROR_MAX];   /* with which the event is to be kept (awaited.h), or "" */

@@ -12,6 +12,9 @@
     "the database was restored, moved or failed over: message ids and fencing tokens now "         \
     "continue at higher values"
 
+/* The providers whose events reconcile can fetch. */
+#define RESTORE_FETCHABLE "stripe github paddle paypal square gocardless"
+
 #define RESTORE_ENDPOINTS_MAX (CONF_ENDPOINTS_MAX * 3 * (CONF_NAME_MAX + 1) + 1)
 #define RESTORE_SINKS_MAX     (CONF_SINKS_MAX * (CONF_NAME_MAX + 1) + 1)
 

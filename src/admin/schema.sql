@@ -133,6 +133,21 @@ SELECT string_agg(DISTINCT role, ', '), string_agg(DISTINCT c.oid::regclass::tex
    AND given.grantee NOT IN (SELECT grantee FROM pg_attribute, aclexplode(attacl)
                               WHERE attrelid = inbox.oid)
 
+-- name: schema_restored_grants
+-- Finds the web server's role if it has itself all that it should have only as a member of the role hookonce, as after a restore by
+-- release 2.0.0. Returns the role, and the statements that take that back. A site that was set up by hand may log in as that role.
+WITH holders AS (
+  SELECT grantee, relnamespace::regnamespace AS schema FROM pg_class, aclexplode(relacl)
+   WHERE pg_class.oid = to_regclass('webhook_inbox') AND privilege_type = 'DELETE' AND grantee <> relowner
+)
+SELECT grantee::regrole,
+       (SELECT string_agg(format('REVOKE ALL ON ALL %s IN SCHEMA %s FROM %s;', kind, schema, grantee::regrole), ' ')
+          FROM unnest('{TABLES,SEQUENCES,FUNCTIONS}'::text[]) AS kind)
+  FROM holders
+ WHERE to_regrole('hookonce') IN (SELECT grantee FROM holders)
+   AND (grantee IN (SELECT member FROM pg_auth_members WHERE roleid = to_regrole('hookonce'))
+        OR pg_get_userbyid(grantee) IN ('www-data', 'apache', 'lighttpd') AND pg_get_userbyid(grantee) <> current_user)
+
 -- name: schema_strays
 -- Follows schema_objects.sql. Finds those of hookonce's objects that do not belong to the inbox's owner, because another role
 -- has created them in a migration. The owner's pg_dump fails on such a table, and so does the owner's next migration of any of

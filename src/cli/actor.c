@@ -54,5 +54,6 @@ struct actor *cmd_actor(struct command *c, const char *note)
     }
     name_person(c->actor.name);
     c->actor.note = note;
+    c->actor.conf = c->url == NULL ? c->conf : NULL;
     return &c->actor;
 }

@@ -22,7 +22,7 @@ void action_actor(const struct page *p, const struct action *action, const char 
 {
     char word[ACTOR_COMMAND_MAX];
 
-    *actor = (struct actor){.note = fields_get(&p->form, "note")};
+    *actor = (struct actor){.note = fields_get(&p->form, "note"), .conf = p->conf};
     snprintf(actor->name, sizeof(actor->name), "%s", p->who);
     if (strncmp(action->command, "outbox ", strlen("outbox ")) == 0)
         snprintf(actor->command, sizeof(actor->command), "%s%s", page_terms(p)->command,

@@ -1,7 +1,9 @@
 #include "plan.h"
 
 #include "common/clock.h"
+#include "common/jsonobject.h"
 #include "inbox/event_filter.h"
+#include "inbox/receipt_codes.h"
 
 enum { EFFECT_MS = 100 }; /* with less time, the effect is left to a worker */
 
@@ -33,6 +35,9 @@ struct plan plan_event(const struct request *r, const struct event *event, int64
     const char *filtered = event_filter(r->endpoint, event);
     int limit_ms = plan_effect_ms(r, deadline);
 
+    if (r->skipped != NULL && json_object_object_get_ex(r->skipped, event->id, NULL))
+        return (struct plan){.mode = PLAN_FILTERED,
+                             .why = filtered != NULL ? filtered : CODE_SKIPPED};
     if (event->unreadable != NULL) /* no handler may see it; item_prepare parks it */
         return (struct plan){.mode = PLAN_ASYNC};
     if (filtered != NULL)

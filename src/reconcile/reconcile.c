@@ -2,14 +2,17 @@
 #include "reconcile/reconcile.h"
 
 #include "common/audience.h"
+#include "common/text.h"
 #include "conf/tenant.h"
 #include "list_api.h"
+#include "outbox/restore.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+/* RESTORE_FETCHABLE lists their names. */
 static const struct reconcile_provider providers[] = {
     {"stripe", "https://api.stripe.com", .rate_limit_wait = 1, .listed_days = 30,
      .run = reconcile_stripe, .id_member = "id"},
@@ -44,7 +47,7 @@ static const struct reconcile_provider *find_provider(const struct conf_endpoint
 
 bool reconcile_supports(const struct conf_endpoint *endpoint)
 {
-    return find_provider(endpoint) != NULL;
+    return text_has_word(RESTORE_FETCHABLE, endpoint->policy.scheme->provider);
 }
 
 const char *reconcile_missing_api(const struct conf_endpoint *endpoint)

@@ -5,7 +5,8 @@
  *   2. responder_store   tries to commit the pending requests as one batch. This only saves round
  *                        trips and commits: it may leave out any of them, and plain CGI skips it.
  *   3. responder_finish  commits a request that is not stored yet on its own, or writes it to the
- *                        spool (store_or_spool.h). Then it fills in the response.
+ *                        spool (store_or_spool.h). It keeps a copy for the daily backup
+ *                        (spool_kept.h), and then fills in the response.
  *
  * A request is pending from step 1 until step 3. Under load, FastCGI takes several before step 2.
  * The transport sends a response only after step 3, so a 2xx never precedes the COMMIT. */
@@ -26,6 +27,7 @@
 #include "sites/breaker.h"
 #include "sites/pool.h"
 #include "sites/sites.h"
+#include "spool/spool_kept.h"
 #include "store_or_spool.h"
 
 #include <malloc.h>
@@ -346,6 +348,14 @@ static enum status store_alone(struct responder *responder, struct request *r)
     return store_or_spool(site, r);
 }
 
+/* In mode both, an event whose handler has failed is stored, although its provider gets an error.
+ */
+static bool is_committed(const struct request *r)
+{
+    return r->reply->status == ST_OK ? r->result.outcome != OUTCOME_SPOOLED
+                                     : r->result.awaits_retry;
+}
+
 /* Step 3. The transport first calls this without may_block for the whole batch, so that committed
  * requests get their responses without waiting for those that must be stored alone. */
 bool responder_finish(void *self, void *taken, bool may_block)
@@ -360,6 +370,8 @@ bool responder_finish(void *self, void *taken, bool may_block)
             return false;
         r->reply->status = store_alone(responder, r);
     }
+    if (is_committed(r))
+        spool_keep_request(responder->site->conf, r, spool_arrival_us(r));
     batch_note_result(&responder->site->store, r);
     end_request(responder, r);
     responder->pending--;

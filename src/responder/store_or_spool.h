@@ -17,4 +17,7 @@ bool spool_takes_over(const struct conf *conf);
 /* Returns whether the spool would take a request for some endpoint. */
 bool spool_accepts(const struct conf *conf, const struct http_request *request);
 
+/* Returns when a request arrived, in microseconds since 1970. The spool's files have this order. */
+int64_t spool_arrival_us(const struct request *r);
+
 #endif

@@ -1,5 +1,5 @@
 """What receiving costs for one preset of each kind, beside Stripe.
-    preset_costs.py [--rounds N] [--events N] [--stored N] [--only KIND...] [--forward on|off] [--baseline DIR]
+    preset_costs.py [--rounds N] [--events N] [--stored N] [--only KIND...] [--forward on|off] [--copies] [--baseline DIR]
 
 Sixteen connections send new events of about 2.6 kB through lighttpd to two responders. Each is about another object. No handler
 runs. With a forward, each event is queued, and nothing sends it.
@@ -8,10 +8,12 @@ import collections
 import contextlib
 import itertools
 import json
+import os
 import selectors
 import socket
 import statistics
 import sys
+import tempfile
 import time
 import urllib.parse
 
@@ -113,7 +115,8 @@ def send(port, requests):
 
 
 class Site:
-    def __init__(self, server, kind, forwards, build, stored):
+    def __init__(self, server, kind, forwards, build, stored, settings):
+        self.settings = settings
         self.server, self.kind, self.forwards, self.build, self.db = server, kind, forwards, build, server.database(build)
         with self.responders() as web:
             self.sent = self.deliver(web, 1)[0]
@@ -124,7 +127,8 @@ class Site:
     def responders(self):
         forward = "forward = http://127.0.0.1:%d/\n" % hook.free_port() if self.forwards else ""
         section = presets.section(self.kind.preset, more=self.kind.keys + "builtin_handlers = off\n" + forward)
-        web = Responders(self.build + "/hookonce.fcgi", 2, self.db.url, section.replace("path = /webhooks/", "path = /measured/"), web=True)
+        web = Responders(self.build + "/hookonce.fcgi", 2, self.db.url, section.replace("path = /webhooks/", "path = /measured/"), web=True,
+                         settings=self.settings)
         try:
             yield web
         finally:
@@ -176,12 +180,19 @@ def main():
     parser.add_argument("--stored", type=deployment.at_least(0), default=1000, help="the receipts that each inbox has at first")
     parser.add_argument("--only", choices=KINDS, nargs="+", default=KINDS)
     parser.add_argument("--forward", choices=("on", "off"), nargs="+", default=("on", "off"))
+    parser.add_argument("--copies", action="store_true", help="also measure with the daily backup's copies")
     args = parser.parse_args()
     with deployment.cleanup_stack() as stack:
         server = deployment.Server(stack, tcp=True)
-        cases = itertools.product(args.forward, dict.fromkeys(("plain", *args.only)), deployment.builds(args).items())
-        compare({(name, forward, kind): Site(server, KINDS[kind], forward == "on", build, args.stored) for forward, kind, (name, build) in cases},
-                args.rounds, args.events)
+        variants = {name: (build, "") for name, build in deployment.builds(args).items()}
+        if args.copies:
+            spools = [stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")) for _ in range(2)]
+            os.mkdir(spools[1] + "/kept", 0o700)
+            variants = {name: (hook.BUILD, "spool = " + spool) for name, spool in zip(("hookonce", "copies"), spools)}
+        cases = itertools.product(args.forward, dict.fromkeys(("plain", *args.only)), variants.items())
+        compare({(name, forward, kind): Site(server, KINDS[kind], forward == "on", build, args.stored, settings)
+                 for forward, kind, (name, (build, settings)) in cases}, args.rounds, args.events)
+        assert not args.copies or os.listdir(spools[1] + "/kept")
 
 
 if __name__ == "__main__":

@@ -2,6 +2,14 @@
 
 MUTANTS = {
     1: (
+        ("a stored request gets no copy", [("src/responder/respond.c", "if (is_committed(r))", "if (false && is_committed(r))")],
+         ["receive/test_spool_kept.py::Kept::test_a_copy_is_a_spool_file"]),
+        ("a copy is left out silently", [("src/spool/spool_kept.c", "        spool_kept_note_gap(kept);", "        return;")],
+         ["receive/test_spool_kept.py::Kept::test_the_room_for_an_outage_comes_first"]),
+        ("a restore resolves its reviews despite a gap", [("src/command/backup/restore_report.c", "    if (r->gap_reason[0] != '\\0')\n        return ST_OK;\n", "")],
+         ["deploy/test_restore_copies.py::Gaps::test_a_full_disk"]),
+        ("a restore sends what was delivered or skipped", [("src/admin/kept.c", "apply_notes(db, notes));", 'apply_notes(db, notes == NULL ? notes : "[]"));')],
+         ["deploy/test_restore_copies.py::Decisions::test_skips_resends_and_pauses"]),
         ("a site replays another's spool", [("src/spool/spool_replay.c", "!spool_site_owns(p->conf, record->site)", "false")],
          ["sites/test_pool.py::Directory::test_sites_with_the_same_spool_replay_only_their_own"]),
         ("a default spool's site takes another site's files", [("src/spool/spool_site.c", "return !conf->spool.is_default;", "return true;")],

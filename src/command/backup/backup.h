@@ -60,6 +60,14 @@ const char *database_user(char user[USER_NAME_MAX]);
 /* Writes a dump of the configuration's database to a file, and gives the database's name. */
 enum status database_dump(int file, char name[BACKUP_NAME_MAX]) MUST_CHECK;
 
+/* copies.c: a failure is only a warning. The caller holds the backup's lock. */
+
+/* Begins to keep copies of the events, unless that has begun, and notes if some have none. */
+void copies_check(bool warns);
+/* Deletes the copies of what a confirmed dump has. dumped_at: when that began. */
+void copies_expire(int64_t dumped_at);
+void copies_remove(void);
+
 /* dumps.c: here and in the next two files, the caller holds the backup's lock. */
 
 /* Adds an unconfirmed dump, expires old unconfirmed ones, and gives the database's name. began: the
@@ -73,6 +81,8 @@ enum status dumps_verify(void) MUST_CHECK;
 /* Opens the dump that is given by its name or path, or with NULL the latest one, and writes its
  * name. The caller closes *file. */
 enum status dumps_open(const char *given, char name[BACKUP_NAME_MAX], int *file) MUST_CHECK;
+/* Returns when the confirmed dump with this name began; 0 for any other name. */
+int64_t dumps_time(const char *name);
 /* Reports a problem with such a dump, lists the others, and returns the status. */
 enum status dumps_suggest(enum status status, const char *problem);
 
@@ -94,12 +104,20 @@ enum status history_begin(const struct backup_step *step, int dump) MUST_CHECK;
 enum status history_check(const struct backup_step *step, int previous, int64_t *lost_at,
                           bool *is_readable) MUST_CHECK;
 
-/* restore.c: the commands backup restore and backup compare. The caller holds the lock. */
+/* restore.c: the command backup restore. The caller holds the lock. */
 
 struct command;
 enum { RESTORE_AGAIN }; /* the option's place */
 enum status restore_run(struct command *c) MUST_CHECK;
-enum status restore_compare(struct command *c) MUST_CHECK;
+/* Returns whether a restore has replaced the database, and was interrupted after that. */
+bool restore_is_unfinished(void) MUST_CHECK;
+
+/* restore_replay.c */
+
+/* For backup resume, as the configuration's user: applies the notes once more, if backup restore
+ * has made the database. Handlers and reconcile may have written messages again since then. A
+ * database error is not reported. */
+enum status restore_apply_notes(const struct conf *conf, struct db *db) MUST_CHECK;
 
 /* schedule.c: under systemd, or else cron. Both may be repeated. */
 

@@ -299,6 +299,17 @@ enum status dumps_suggest(enum status status, const char *problem)
     return status;
 }
 
+int64_t dumps_time(const char *name)
+{
+    char iso[BACKUP_NAME_MAX];
+    int64_t began = 0;
+
+    if (fnmatch(TIME_PATTERN CONFIRMED, name, 0) != 0)
+        return 0;
+    snprintf(iso, sizeof(iso), "%.13s:%.2s:%.3s", name, name + 13, name + 15);
+    return clock_read(iso, strlen(iso), &began) ? began : 0;
+}
+
 static void mention_newer(const char *name)
 {
     struct dirent **dumps = NULL;

@@ -251,6 +251,11 @@ properties() { # NAME ENTRY-OF-THE-PRIVILEGES, or 0
     database_statements '^(ALTER DATABASE|ALTER ROLE|GRANT|REVOKE) ' "$1" "${2#0}"
 }
 
+origin() {
+    choose_pg_restore
+    "$pg_restore" --data-only --table=hookonce_origin --file=-
+}
+
 load() { # MAJOR DATABASE
     choose pg_restore "$1"
     exec "$bin/pg_restore" --single-transaction --no-password --username=postgres --dbname="$2"

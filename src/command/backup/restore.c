@@ -1,8 +1,9 @@
-/* hookonce backup restore and compare: root's part, which reads the dump and orders the steps. */
+/* hookonce backup restore: root's part, which reads the dump and orders the steps. */
 #include "restore.h"
 
 #include "cli/cmd.h"
 #include "cli/installed.h"
+#include "command/setup/servers.h"
 #include "common/fd.h"
 #include "common/text.h"
 
@@ -23,7 +24,7 @@ static const struct backup_step admin = {.user = BACKUP_ADMIN};
 /* What the dump's table of contents and its database entry say. */
 struct dump {
     int file;
-    struct buf contents, creation, properties;
+    struct buf contents, creation, properties, origin;
 };
 
 static void dump_release(struct dump *dump)
@@ -31,6 +32,7 @@ static void dump_release(struct dump *dump)
     buf_release(&dump->contents);
     buf_release(&dump->creation);
     buf_release(&dump->properties);
+    buf_release(&dump->origin);
 }
 
 static enum status rewind_dump(int file)
@@ -79,6 +81,8 @@ static enum status describe_dump(struct restoration *r, struct dump *dump)
     snprintf(entry, sizeof(entry), "%ld", strtol(find_privileges(dump->contents.data), NULL, 10));
     TRY(read_dump(dump->file, (struct step_call){"creation", copy, NULL}, &dump->creation));
     TRY(read_dump(dump->file, (struct step_call){"properties", copy, entry}, &dump->properties));
+    TRY(read_dump(dump->file, (struct step_call){.function = "origin"}, &dump->origin));
+    r->origin = dump->origin.data;
     r->contents = dump->contents.data;
     r->creation = dump->creation.data;
     r->properties = dump->properties.data;
@@ -153,6 +157,7 @@ static enum status repeat(struct restoration *r, const struct restore_record *la
     r->record = *last;
     cmd_warn(
         "this restore has already replaced the database; to restore it once more, add --again");
+    r->dumped_at = dumps_time(r->record.dump);
     return last->is_finished ? report(r) : finish(r);
 }
 
@@ -161,14 +166,15 @@ static enum status confirm(const struct command *c, const struct restoration *r)
     say("This restores %s as the database %s, and pauses its forwards and sinks.\n", r->record.dump,
         r->site.place.dbname);
     if (r->record.former[0] != '\0')
-        say("The present database stays as %s. Its later events are listed, but not copied.\n",
-            r->record.former);
+        say("The present database stays as %s.\n", r->record.former);
     return cmd_ask(c, "Continue?");
 }
 
 static enum status build_copy(struct restoration *r, int file)
 {
     struct backup_step writer = {.user = BACKUP_ADMIN, .fills = r->data_directory};
+    char user[USER_NAME_MAX];
+    SCOPED(buf) notes = BUF(OUTPUT_MAX);
 
     TRY(run_aloud(restore_create_copy, r));
     if (!r->is_loaded) {
@@ -176,6 +182,10 @@ static enum status build_copy(struct restoration *r, int file)
         TRY(rewind_dump(file));
         TRY(step_run(&writer, restore_load_copy, r));
     }
+    TRY(step_capture((struct backup_step){.user = database_user(user)}, restore_read_notes, r,
+                     &notes));
+    r->notes = notes.data;
+    r->is_web_user = strcmp(r->site.place.user, WEB_GROUP) == 0 || web_server_with_cgi() != NULL;
     TRY(step_run(&writer, restore_prepare_copy, r));
     return restore_record_save(&r->record);
 }
@@ -204,8 +214,10 @@ static enum status restore(struct command *c, struct restoration *r)
 {
     const char *given = c->count > 0 ? c->args[0] : NULL;
     const bool again = c->value[RESTORE_AGAIN] != NULL;
-    SCOPED(dump) dump = {
-        .contents = BUF(OUTPUT_MAX), .creation = BUF(OUTPUT_MAX), .properties = BUF(OUTPUT_MAX)};
+    SCOPED(dump) dump = {.contents = BUF(OUTPUT_MAX),
+                         .creation = BUF(OUTPUT_MAX),
+                         .properties = BUF(OUTPUT_MAX),
+                         .origin = BUF(OUTPUT_MAX)};
     SCOPED_FD file = -1;
     struct restore_record last = {0};
 
@@ -214,6 +226,7 @@ static enum status restore(struct command *c, struct restoration *r)
         return repeat(r, &last);
     TRY(dumps_open(given, r->record.dump, &file));
     dump.file = file;
+    r->dumped_at = dumps_time(r->record.dump);
     TRY(name_copy(file, r->record.copy));
     if (!again && strcmp(last.copy, r->record.copy) == 0)
         return repeat(r, &last);
@@ -223,41 +236,41 @@ static enum status restore(struct command *c, struct restoration *r)
     return replace_database(r, file);
 }
 
-static enum status compare(struct command *c UNUSED, struct restoration *r)
+/* The steps return their results in shared memory. Returns NULL without memory. */
+static struct restoration *restoration_new(void)
 {
-    struct restore_record last = {0};
+    void *r = mmap(NULL, sizeof(struct restoration), PROT_READ | PROT_WRITE,
+                   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
-    TRY(locate(r, &last));
-    if (last.copy_id[0] == '\0')
-        return cmd_fail(ST_REFUSED, "backup restore has not made this database, so there is no "
-                                    "former one to compare it with");
-    r->record = last;
-    r->lists_all = true;
-    return report(r);
-}
-
-/* The steps return their results in shared memory. */
-static enum status run_shared(struct command *c,
-                              enum status (*run)(struct command *, struct restoration *))
-{
-    struct restoration *r =
-        mmap(NULL, sizeof(*r), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    enum status status;
-
-    if (r == MAP_FAILED)
-        return backup_fail(ST_NOMEM, "out of memory");
-    r->actor = *cmd_actor(c, NULL);
-    status = run(c, r);
-    munmap(r, sizeof(*r));
-    return status;
+    return r != MAP_FAILED ? r : NULL;
 }
 
 enum status restore_run(struct command *c)
 {
-    return run_shared(c, restore);
+    struct restoration *r = restoration_new();
+
+    if (r == NULL)
+        return backup_fail(ST_NOMEM, "out of memory");
+    r->actor = *cmd_actor(c, NULL);
+    r->actor.conf = NULL; /* what the restore does to its copy needs no notes */
+
+    const enum status status = restore(c, r);
+
+    munmap(r, sizeof(*r));
+    return status;
 }
 
-enum status restore_compare(struct command *c)
+bool restore_is_unfinished(void)
 {
-    return run_shared(c, compare);
+    struct restore_record last;
+
+    if (!restore_record_load(&last) || last.is_finished)
+        return false;
+
+    struct restoration *r = restoration_new();
+    const bool may_have_renamed = r == NULL || locate(r, &last) != ST_OK || last.copy_id[0] != '\0';
+
+    if (r != NULL)
+        munmap(r, sizeof(*r));
+    return may_have_renamed;
 }

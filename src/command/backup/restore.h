@@ -1,7 +1,8 @@
 /* restore.h: what the files of hookonce backup restore share.
  * A dump is restored as a copy beside the site's database. One transaction then renames both, and
  * nothing before it changes the site. The copy is named after the dump's digest, so a repeated
- * command continues with it, and no database is ever dropped.
+ * command continues with it, and no database is ever dropped. The events since the dump are then
+ * stored again from their copies in the spool.
  * Except where noted, the functions are work for step_run. Their argument is a struct restoration,
  * and they write their failure to standard error. */
 #ifndef HOOKONCE_BACKUP_RESTORE_H
@@ -13,28 +14,15 @@
 #include "outbox/restore.h"
 #include "postgres/db_place.h"
 
-/* How the events of an endpoint can be fetched again. */
-enum recovery {
-    RECOVERY_NONE,
-    RECOVERY_RECONCILE,
-    RECOVERY_UNSAFE /* a front has passed some of them to the route */
-};
-
-struct restore_section {
-    char name[CONF_NAME_MAX + 1];
-    enum recovery recovery;
-    char missing_keys[128]; /* that reconcile needs, as prose; may be "" */
-    bool has_tenants;
-};
+/* A receiver that keeps no copies here is assumed to be at work for so long after it was seen. */
+enum { RESTORE_EVIDENCE_SECONDS = 7 * 86400 };
 
 /* What the configuration's user has found out. */
 struct restore_site {
     struct db_place place;         /* with the user and the database filled in */
     char schema[BACKUP_NAME_MAX];  /* "": the configuration names none */
     char started[BACKUP_NAME_MAX]; /* identifies the server; "": the login has failed */
-    int64_t keep_receipts;         /* in seconds */
     char endpoints[RESTORE_ENDPOINTS_MAX], sinks[RESTORE_SINKS_MAX];
-    struct restore_section sections[CONF_ENDPOINTS_MAX]; /* the name is "" after the last */
 };
 
 /* The last restore, as it is saved before the renaming. Only that renaming makes copy_id the id of
@@ -48,6 +36,18 @@ struct restore_record {
     bool is_finished;             /* the command has run to its end */
 };
 
+/* What has come of the events since the dump. */
+struct restore_results {
+    bool are_known;           /* this run has stored the copies */
+    int64_t returned;         /* events */
+    int64_t without_effect;   /* events whose handlers cannot run again, for lack of a payload */
+    int64_t unknown_messages; /* that handlers had sent, and that the database lacks */
+    int64_t unknown_forwards; /* likewise, although it has their events */
+    int64_t spooled;          /* copies that could not be stored, and are in the spool */
+    int64_t stranded;         /* those that the spool could not take */
+    int64_t only_in_former;   /* events */
+};
+
 struct restoration {
     struct restore_site site;
     struct restore_record record;
@@ -57,21 +57,38 @@ struct restoration {
     const char *contents;   /* as pg_restore lists them */
     const char *creation;   /* the copy's CREATE DATABASE */
     const char *properties; /* the statements that give it the dumped settings and privileges */
+    const char *origin;     /* a script with the row of hookonce_origin, which names the server */
+    int64_t dumped_at;      /* as from dumps_time */
+    const char *notes;      /* as from spool_kept_read_notes */
+    bool is_web_user;       /* the site's role is that of the web server's user */
 
     /* From the server. */
     char database_id[BACKUP_NAME_MAX]; /* of the site's database; "": it does not exist */
     char data_directory[CONF_PATH_MAX];
     bool is_dumped_database; /* it is the very one that was dumped */
     bool is_loaded;          /* the copy has the dump's content */
-    bool lists_all;          /* the report has every event, however many there are */
+
+    /* From the steps after the renaming. */
+    struct restore_results results;
+    char gap_reason[512]; /* why events may be missing; "": none is */
 };
 
 /* restore_site.c: as the configuration's user. */
 
 /* Fills site. */
 enum status restore_read_site(void *restoration) MUST_CHECK;
-/* After the renaming: tests the login, and lets the reviews' period end now. */
+/* Writes the notes to standard output. */
+enum status restore_read_notes(void *restoration) MUST_CHECK;
+/* After the renaming: lets the reviews' period end now, and stores the copies. */
 enum status restore_enter_site(void *restoration) MUST_CHECK;
+
+/* restore_replay.c: the work of those two. Only a database's failure is left to the caller to
+ * report. */
+
+enum status restore_print_notes(const struct conf *conf) MUST_CHECK;
+/* Fills results and gap_reason. */
+enum status restore_replay(struct restoration *r, const struct conf *conf,
+                           struct db *db) MUST_CHECK;
 
 /* restore_session.c: from here on, as BACKUP_ADMIN. These are not work for step_run. */
 
@@ -109,14 +126,16 @@ enum status restore_check(void *restoration) MUST_CHECK;
 enum status restore_create_copy(void *restoration) MUST_CHECK;
 /* Restores the dump on standard input, in one transaction. */
 enum status restore_load_copy(void *restoration) MUST_CHECK;
-/* Migrates the copy, opens its reviews, pauses its sinks and grants the site's privileges. */
+/* Migrates the copy, opens its reviews, pauses its sinks, and applies the notes. */
 enum status restore_prepare_copy(void *restoration) MUST_CHECK;
 /* Gives the copy the settings and the name of the site's database. */
 enum status restore_swap(void *restoration) MUST_CHECK;
 
 /* restore_report.c */
 
-/* Prints what only the former database has, and the remaining steps. */
+/* Notes a reason why events may be missing, unless there is one. This is not work for step_run. */
+void restore_note_gap(struct restoration *r, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Resolves the reviews if there is no such reason, and prints the remaining steps. */
 enum status restore_report(void *restoration) MUST_CHECK;
 
 /* restore_record.c: as root. These are not work for step_run. */

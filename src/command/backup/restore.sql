@@ -1,5 +1,6 @@
 -- The statements of hookonce backup restore. Those with %I run through restore_query, which puts the inbox's schema there.
 
+-- import: admin/kept.sql
 -- set: databases $name $copy
 
 -- part: restore_superusers
@@ -12,7 +13,7 @@
 -- name: restore_statement
 -- Returns the statement $sql for the $schema, and one that fails if it reads a relation of an ordinary role. Such a role
 -- may have created a view in the place of a lost table.
-SELECT format($sql::text, $schema::text),
+SELECT replace($sql::text, '%I', quote_ident($schema::text)),
        (SELECT format('DO %L', format('BEGIN RAISE %L; END', c.relname || ' does not belong to a superuser'))
           FROM regexp_matches($sql, '%I[.]([a-z_]+)', 'g') AS name, pg_class AS c
          WHERE c.oid = format('%I.%I', $schema, name[1])::regclass AND c.relowner NOT IN
@@ -33,6 +34,52 @@ UPDATE webhook_reviews SET detail = detail || jsonb_build_object(
        'error', regexp_replace(detail ->> 'error', '(?<=restore at )[^ ]+', to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')))
  WHERE reason = $reason AND resolved_at IS NULL
 
+-- name: restore_skipped
+-- Returns an object with a member for each endpoint, which has one for each event that an operator has skipped.
+-- include: kept_notes
+-- include: kept_receipt_notes
+SELECT coalesce(json_object_agg(endpoint, events), '{}')
+  FROM (SELECT endpoint, json_object_agg(event_id, true) AS events FROM of_receipts WHERE kind = 'skipped' GROUP BY endpoint) AS skipped
+
+-- name: restore_ended_pauses
+-- Finds the dump's pauses that the last note $since the dump lacks. Makes those of sinks the restore's own, and returns the endpoints.
+-- include: kept_notes
+, last AS (
+  SELECT * FROM notes WHERE kind = 'paused' AND at > to_timestamp(nullif($since::bigint, 0)) ORDER BY at DESC LIMIT 1
+), sinks AS (
+  UPDATE hookonce_sinks AS s SET paused_by_restore = true FROM last WHERE s.paused_at < last.at AND s.name <> ALL (last.sinks)
+)
+SELECT p.endpoint FROM hookonce_pauses AS p, last WHERE p.paused_at < last.at AND p.endpoint <> ALL (last.endpoints)
+
+-- name: restore_results
+-- Adds its arrival to the history of each event that has come back, and returns the members of struct restore_results.
+-- The last column names an event that was forwarded, and that the database lacks. $since: when the dump began.
+-- include: kept_notes
+, returned AS (
+  SELECT provider, endpoint, event_id, test, to_timestamp((request ->> 'restored_us')::bigint / 1e6) AS at FROM webhook_inbox
+   WHERE received_at >= to_timestamp($since::bigint) AND (request ->> 'restored_us')::bigint >= ($since::bigint - 60) * 1000000
+), remembered AS (
+  INSERT INTO hookonce_history (provider, endpoint, event_id, at, what)
+  SELECT provider, endpoint, event_id, at, 'arrived, and was stored again after a restore' FROM returned AS r
+   WHERE (SELECT true FROM hookonce_history AS h WHERE (h.endpoint, h.event_id, h.at) = (r.endpoint, r.event_id, r.at) LIMIT 1) IS NULL
+), unknown AS (
+  -- Only an operator's note has replay.
+  SELECT DISTINCT message, endpoint, event_id FROM notes AS n
+   WHERE kind = 'delivered' AND replay IS NULL AND NOT EXISTS (SELECT FROM outbox AS o WHERE n.message =
+         -- include: kept_message_digest
+         )
+)
+SELECT (SELECT count(*) FROM returned WHERE NOT test),
+       (SELECT count(DISTINCT (w.endpoint, w.event_id)) FROM notes JOIN webhook_inbox AS w
+               ON (w.provider, w.endpoint, w.event_id) = (receipt ->> 'provider', receipt ->> 'endpoint', receipt ->> 'event_id')
+         WHERE receipt ->> 'outcome' = 'processed' AND w.last_error =
+               -- include: kept_removed_code
+       ),
+       (SELECT count(*) FROM unknown WHERE endpoint IS NULL),
+       (SELECT count(*) FROM unknown AS u JOIN webhook_inbox AS w USING (endpoint, event_id) WHERE w.purged_digest IS NULL),
+       (SELECT min(event_id) FROM (SELECT endpoint, event_id FROM notes WHERE kind = 'delivered' AND endpoint IS NOT NULL
+                                   EXCEPT SELECT endpoint, event_id FROM webhook_inbox) AS lacking)
+
 
 -- The checks
 
@@ -52,7 +99,8 @@ SELECT encode(timestamptz_send(pg_postmaster_start_time()), 'hex'), current_sett
 
 -- name: restore_dump
 -- Continues schema_objects.sql, and evaluates a dump by its $contents. Returns the owners that are not superusers, the other
--- tables, the inbox's schema, and whether it was made of the present database $name.
+-- tables, the inbox's schema, and whether it was made of the present database $name. Another server may have given a database
+-- the same OID, so the dump's $origin must name this one.
 -- An entry is "NUMBER; CATALOGUE OID KIND SCHEMA NAME OWNER", in which OWNER may be empty. A role's name may have spaces,
 -- so the line's end is also compared with every ordinary role.
 , entries AS (
@@ -72,6 +120,7 @@ SELECT (SELECT min(name) FROM owners WHERE name <> 'pg_database_owner' AND name 
        -- include: restore_other_tables
        , (TABLE inbox),
        EXISTS (SELECT FROM entries, pg_database AS d WHERE datname = $name AND line ~ ('^[0-9]+; 1262 ' || d.oid || ' DATABASE '))
+       AND strpos($origin, E'\t' || (SELECT system_identifier FROM pg_control_system()) || '/') > 0
 
 -- name: restore_database
 -- Continues schema_objects.sql, and evaluates the session's database likewise. Only the owners of relations matter, because
@@ -122,13 +171,19 @@ SELECT
 -- name: restore_is_loaded
 SELECT count(*) FROM pg_class WHERE relname = 'hookonce_versions'
 
--- name: restore_paused_sinks
--- An earlier release's table lacks the column paused_by_restore.
-SELECT s.name, s.pause_note FROM %I.hookonce_sinks AS s
+-- name: restore_pauses
+-- Lists an operator's pauses: whether each is an endpoint's, its name, and its note. An earlier release's table lacks the column
+-- paused_by_restore.
+SELECT false, s.name, s.pause_note FROM %I.hookonce_sinks AS s
  WHERE s.paused_at IS NOT NULL AND to_jsonb(s) -> 'paused_by_restore' IS DISTINCT FROM 'true'
+ UNION ALL
+SELECT true, p.endpoint, p.note FROM %I.hookonce_pauses AS p WHERE NOT p.resuming
 
--- name: restore_paused_endpoints
-SELECT p.endpoint, p.note FROM %I.hookonce_pauses AS p WHERE NOT p.resuming
+-- name: restore_noted_pauses
+-- The same from the last note.
+-- include: kept_notes
+SELECT pauses.*, 'paused before the restore' FROM (SELECT * FROM notes WHERE kind = 'paused' ORDER BY at DESC LIMIT 1) AS last,
+       LATERAL (SELECT false, unnest(sinks) UNION ALL SELECT true, unnest(endpoints)) AS pauses
 
 
 -- The renaming. These queries return statements, which give the database $copy what the database $name has.
@@ -184,70 +239,35 @@ SELECT format('ALTER DATABASE %I RENAME TO %I', old, new)
  WHERE new <> '' ORDER BY step
 
 
--- The report. A cursor in the former database gives batches of rows, which the restored one gets as $rows.
-
--- name: restore_exists
-SELECT count(*) FROM pg_database WHERE datname = $name
-
--- name: restore_without_indexes
--- A damaged index could hide rows.
-SET LOCAL enable_indexscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off
-
--- name: restore_set_retention
-SELECT set_config('hookonce.keep_receipts', $seconds::bigint::text, true)
-
--- part: restore_is_kept
--- The receipt w is not due for purge, which may have deleted it from the restored database since.
-(w.processed_at < now() - make_interval(secs => current_setting('hookonce.keep_receipts')::bigint)) IS NOT TRUE
-
--- part: restore_event
-json_build_object('at', w.received_at, 'provider', w.provider, 'endpoint', w.endpoint, 'id', w.event_id)
-
--- part: restore_event_line
-SELECT concat_ws('  ', to_char(e.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), e.endpoint, e.id)
-  FROM json_to_recordset($rows::json) AS e (at timestamptz, provider text, endpoint text, id text)
+-- The report
 
 -- name: restore_former_events
-DECLARE former NO SCROLL CURSOR FOR SELECT
-  -- include: restore_event
-  FROM %I.webhook_inbox AS w WHERE NOT w.test AND
-  -- include: restore_is_kept
- ORDER BY w.received_at
+-- The keys of the events that have arrived $since the dump began, as kept_keys takes them.
+SELECT coalesce(json_agg(k), '[]')
+  FROM (SELECT w.provider, w.endpoint, w.event_id FROM %I.webhook_inbox AS w
+         WHERE w.received_at >= to_timestamp($since::bigint) AND NOT w.test) AS k
 
 -- name: restore_lacking_events
--- The subquery looks each event up by its key, where a join might read the whole inbox for each batch.
--- include: restore_event_line
- WHERE (SELECT true FROM %I.webhook_inbox AS w WHERE (w.provider, w.endpoint, w.event_id) = (e.provider, e.endpoint, e.id)) IS NULL
- ORDER BY e.at
+SELECT count(*) FROM
+  -- include: kept_keys
+ WHERE (SELECT true FROM %I.webhook_inbox AS w WHERE (w.provider, w.endpoint, w.event_id) = (k.provider, k.endpoint, k.event_id)) IS NULL
 
--- name: restore_former_erased
-DECLARE former NO SCROLL CURSOR FOR SELECT
-  -- include: restore_event
-  FROM %I.webhook_inbox AS w WHERE w.erased_at IS NOT NULL AND
-  -- include: restore_is_kept
- ORDER BY w.received_at
+-- name: restore_other_hosts
+-- Returns whether the server has an address that other hosts can reach, and another $host that has accepted an event $since then.
+-- That one may have come through a tunnel or a pooler.
+SELECT EXISTS (SELECT FROM regexp_split_to_table(current_setting('listen_addresses'), '[, ]+') AS address
+                WHERE address !~ '^(|localhost|127[.][0-9.]+|::1)$'),
+       (SELECT min(split_part(a.process, ' ', 1)) FROM %I.webhook_answers AS a
+         WHERE a.last_at >= to_timestamp($since::bigint) AND a.status < 300 AND NOT a.test AND isfinite(a.hour)
+           AND split_part(a.process, ' ', 1) <> $host)
 
--- name: restore_lacking_erasures
--- include: restore_event_line
- WHERE (SELECT w.erased_at FROM %I.webhook_inbox AS w WHERE (w.provider, w.endpoint, w.event_id) = (e.provider, e.endpoint, e.id)) IS NULL
- ORDER BY e.at
-
--- name: restore_former_actions
-DECLARE former NO SCROLL CURSOR FOR
-SELECT json_build_object('id', a.id, 'at', a.at, 'who', a.who, 'command', a.command, 'note', a.note)
-  FROM %I.hookonce_actions AS a WHERE a.command ~ '^((forward|outbox) )?(skip|pause|resume|erase)\M' ORDER BY a.id
-
--- name: restore_lacking_actions
--- Both databases have given the same ids to different actions since the dump.
-SELECT concat_ws('  ', to_char(e.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), e.who, e.command, '# ' || e.note)
-  FROM json_to_recordset($rows::json) AS e (id bigint, at timestamptz, who text, command text, note text)
- WHERE NOT EXISTS (SELECT FROM %I.hookonce_actions AS a WHERE (a.id, a.at) = (e.id, e.at))
- ORDER BY e.id
+-- name: restore_resolve
+-- A review that was open in the dump also stands for an earlier restore's period.
+UPDATE %I.webhook_reviews AS r SET resolved_at = now(), note = 'all events have come back from their copies'
+ WHERE r.reason = $reason AND r.resolved_at IS NULL AND r.created_at > to_timestamp($since::bigint + 1)
 
 -- name: restore_reviews
-SELECT r.id, r.endpoint, to_char((r.detail ->> 'from')::timestamptz AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
-       to_char(coalesce((r.detail ->> 'until')::timestamptz, r.created_at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
-       r.detail ? 'had_no_event'
+SELECT format('Review %s of the endpoint %s: %s: %s', r.id, r.endpoint, r.detail ->> 'error', r.detail ->> 'advice')
   FROM %I.webhook_reviews AS r WHERE r.reason = $reason AND r.resolved_at IS NULL ORDER BY r.endpoint
 
 -- name: restore_own_pauses

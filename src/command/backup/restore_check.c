@@ -89,10 +89,11 @@ static enum status check_dump(struct restoration *r, struct db *db)
     SCOPED(db_rows) *rows = NULL;
     const char *schema;
 
-    TRY(restore_db_result(db, query_with_objects(db,
-                                                 SQL(restore_dump, .contents = TEXT(r->contents),
-                                                     .name = TEXT(r->site.place.dbname)),
-                                                 &rows)));
+    TRY(restore_db_result(
+        db, query_with_objects(db,
+                               SQL(restore_dump, .contents = TEXT(r->contents),
+                                   .origin = TEXT(r->origin), .name = TEXT(r->site.place.dbname)),
+                               &rows)));
     schema = db_value(rows, 0, SCHEMA);
     if (schema == NULL)
         return restore_fail(ST_REFUSED, "the dump has no inbox. Nothing was changed");

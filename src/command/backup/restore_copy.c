@@ -1,6 +1,7 @@
 /* Builds the copy, and puts it in the place of the site's database. Each step may be repeated. */
 #include "restore.h"
 
+#include "admin/kept.h"
 #include "admin/pause.h"
 #include "admin/privileges.h"
 #include "admin/sinks.h"
@@ -91,43 +92,60 @@ enum status restore_load_copy(void *restoration)
     return restore_set_environment(r) ? step_exec("load", major, r->record.copy) : ST_NOMEM;
 }
 
-/* An operator's pause since the dump must outlast the restore's. If the site's database cannot be
- * read, the report says so. */
-static enum status repeat_pauses(struct restoration *r, struct db *copy)
+static enum status pause_all(const struct restoration *r, struct db *copy,
+                             const struct db_rows *pauses)
 {
-    enum { NAME, NOTE };
-    SCOPED(db_rows) *sinks = NULL, *endpoints = NULL;
-    SCOPED(db) *site = NULL;
+    enum { IS_ENDPOINT, NAME, NOTE };
     struct pause_result result;
 
-    if (r->database_id[0] == '\0' || restore_open(r, r->site.place.dbname, &site) != ST_OK)
-        return ST_OK;
-    if (restore_query(r, site, restore_paused_sinks_sql, NULL, &sinks) == ST_OK) {
-        for (int row = 0; row < db_rows_count(sinks); row++) {
-            struct actor actor = r->actor;
+    for (int row = 0; row < db_rows_count(pauses); row++) {
+        const char *name = db_value(pauses, row, NAME);
+        struct actor actor = r->actor;
 
-            actor.note = db_value(sinks, row, NOTE);
-            TRY(sinks_pause(copy, db_value(sinks, row, NAME), &actor, &result.changed));
-        }
-    }
-    if (restore_query(r, site, restore_paused_endpoints_sql, NULL, &endpoints) == ST_OK) {
-        for (int row = 0; row < db_rows_count(endpoints); row++) {
-            struct actor actor = r->actor;
-
-            actor.note = db_value(endpoints, row, NOTE);
-            TRY(pause_endpoint(copy, db_value(endpoints, row, NAME), &actor, 0, &result));
-        }
+        actor.note = db_value(pauses, row, NOTE);
+        TRY(db_true(pauses, row, IS_ENDPOINT) ? pause_endpoint(copy, name, &actor, 0, &result)
+                                              : sinks_pause(copy, name, &actor, &result.changed));
     }
     return ST_OK;
 }
 
-/* A dump has no statistics. Its grants may be those of an earlier release, or of another user. */
+/* An operator's pause since the dump must outlast the restore's. The notes have its name, and the
+ * site's database, if that can be read, has its reason too. */
+static enum status repeat_pauses(const struct restoration *r, struct db *copy)
+{
+    SCOPED(db_rows) *present = NULL, *noted = NULL;
+    SCOPED(db) *site = NULL;
+
+    if (r->database_id[0] != '\0' && restore_open(r, r->site.place.dbname, &site) == ST_OK &&
+        restore_query(r, site, restore_pauses_sql, NULL, &present) == ST_OK)
+        TRY(pause_all(r, copy, present));
+    TRY(db_query(copy, SQL(restore_noted_pauses, .notes = TEXT(r->notes)), &noted));
+    return pause_all(r, copy, noted);
+}
+
+/* The dump's privileges stay as they are, unless the services have had another role since. The web
+ * server's role gets its own only by a membership, which setup can take back. */
+static enum status grant_to_new_role(const struct restoration *r, struct db *copy)
+{
+    const char *role = r->site.place.user;
+    SCOPED(db_rows) *membership = NULL;
+    bool has_any, is_first;
+
+    TRY(privileges_has_any(copy, role, &has_any));
+    if (has_any)
+        return ST_OK;
+    TRY(db_query(copy, SQL(lent_role, .name = TEXT(role)), &membership));
+    if (db_rows_count(membership) > 0)
+        return privileges_renew(copy, "hookonce", &is_first);
+    return r->is_web_user ? ST_OK : privileges_renew(copy, role, &is_first);
+}
+
+/* A dump has no statistics. The notes are applied before any worker can run a skipped event. */
 static enum status complete(struct restoration *r, struct db *copy)
 {
-    bool is_first;
-
-    TRY(privileges_renew(copy, r->site.place.user, &is_first));
+    TRY(grant_to_new_role(r, copy));
     TRY(db_script(copy, "ANALYZE"));
+    TRY(kept_apply_notes(copy, r->notes));
     return repeat_pauses(r, copy);
 }
 

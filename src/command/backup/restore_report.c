@@ -1,298 +1,182 @@
-/* Compares the restored database with the former one, and prints the remaining steps. */
+/* Resolves the reviews of a restore that lacks no event, and prints the remaining steps. */
 #include "restore.h"
 
 #include "cli/cmd.h"
 #include "cli/installed.h"
 #include "command/backup/restore.sql.h"
 #include "common/text.h"
-#include "conf/tenant.h"
 #include "outbox/review_reasons.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
+#include <unistd.h>
 
-enum { SHOWN_MAX = 20, TEXT_MAX = 1024 };
+enum { TEXT_MAX = 1024 };
 
-struct report {
-    const struct restoration *r;
-    struct db *restored;
-    int step;
-    bool has_former;                 /* the former database still exists */
-    bool is_whole;                   /* it could be read */
-    int64_t events, erased, actions; /* that only it has */
-};
-
-/* One kind of thing that the former database has, and the restored one lacks. */
-struct comparison {
-    const char *cursor;  /* declares the cursor "former", whose rows are JSON objects */
-    const char *lacking; /* returns a line for each object of an array that is lacking */
-    const char *title;
-};
-
-static void print_clean(const char *indent, const char *text)
+void restore_note_gap(struct restoration *r, const char *format, ...)
 {
-    char clean[TEXT_MAX];
+    va_list args;
 
-    text_clean(clean, sizeof(clean), text, sizeof(clean), 0);
-    printf("%s%s\n", indent, clean);
-}
-
-/* Sets *is_last after the cursor's end. */
-static enum status compare_batch(struct report *t, struct db *former, const struct comparison *c,
-                                 int64_t *count, bool *is_last)
-{
-    SCOPED(db_rows) *batch = NULL, *lines = NULL;
-    SCOPED(buf) array = BUF(INT_MAX);
-    struct db_params params = {0};
-
-    TRY(db_query(former, "FETCH 5000 FROM former", NULL, &batch));
-    *is_last = db_rows_count(batch) == 0;
-    buf_text(&array, "[");
-    for (int row = 0; row < db_rows_count(batch); row++)
-        buf_format(&array, "%s%s", row > 0 ? "," : "", db_value(batch, row, DB_ONLY_COLUMN));
-    buf_text(&array, "]");
-    TRY(buf_status(&array, ST_NOMEM));
-    db_text(&params, array.data);
-    TRY(restore_query(t->r, t->restored, c->lacking, &params, &lines));
-    for (int row = 0; row < db_rows_count(lines); row++, ++*count) {
-        if (*count == 0)
-            printf("\n%s:\n", c->title);
-        if (*count < SHOWN_MAX || t->r->lists_all)
-            print_clean("  ", db_value(lines, row, DB_ONLY_COLUMN));
-    }
-    return ST_OK;
-}
-
-static enum status compare_all(struct report *t, struct db *former, const struct comparison *c,
-                               int64_t *count)
-{
-    TRY(db_script(former, restore_without_indexes_sql));
-    TRY(db_query(former, SQL(restore_set_retention, .seconds = INT(t->r->site.keep_receipts)),
-                 NULL));
-    TRY(restore_query(t->r, former, c->cursor, NULL, NULL));
-    for (bool is_last = false; !is_last;)
-        TRY(compare_batch(t, former, c, count, &is_last));
-    return ST_OK;
-}
-
-static enum status compare_former(struct report *t, struct db **former, const struct comparison *c,
-                                  int64_t *count)
-{
-    static const struct db_limits limits = {0};
-
-    TRY(restore_open(t->r, t->r->record.former, former));
-    TRY(db_begin(*former, &limits));
-    return db_end(*former, compare_all(t, *former, c, count));
-}
-
-/* A damaged table is no failure of the restore, and the others may still be readable. */
-static void compare(struct report *t, const struct comparison *c, int64_t *count)
-{
-    SCOPED(db) *former = NULL;
-    const enum status status = compare_former(t, &former, c, count);
-
-    if (*count > SHOWN_MAX && !t->r->lists_all)
-        printf("  and %" PRId64 " more\n", *count - SHOWN_MAX);
-    if (status == ST_OK)
+    if (r->gap_reason[0] != '\0')
         return;
-    t->is_whole = false;
-    printf("\n%s cannot all be listed:\n", c->title);
-    if (status == ST_NOMEM)
-        puts("  out of memory");
-    else
-        print_clean("  ", db_error(db_error(former)[0] != '\0' ? former : t->restored));
+    va_start(args, format);
+    vsnprintf(r->gap_reason, sizeof(r->gap_reason), format, args);
+    va_end(args);
 }
 
-static enum status compare_databases(struct report *t)
+static enum status check_other_hosts(struct restoration *r, struct db *db)
 {
-    static const struct comparison events = {restore_former_events_sql,
-                                             SQL_TEXT(restore_lacking_events),
-                                             "Events that only the former database has"},
-                                   erased = {restore_former_erased_sql,
-                                             SQL_TEXT(restore_lacking_erasures),
-                                             "Events that are erased only in the former database"},
-                                   actions = {restore_former_actions_sql,
-                                              SQL_TEXT(restore_lacking_actions),
-                                              "Skips, pauses and erasures since the dump"};
-    int64_t count = 0;
+    enum { LISTENS, HOST };
+    SCOPED(db_rows) *rows = NULL;
+    char host[64] = "";
 
-    TRY(db_count(t->restored, SQL(restore_exists, .name = TEXT(t->r->record.former)), &count));
-    t->has_former = t->is_whole = count > 0;
-    if (!t->has_former)
-        return ST_OK;
-    compare(t, &events, &t->events);
-    compare(t, &erased, &t->erased);
-    compare(t, &actions, &t->actions);
-    if (t->is_whole && t->events == 0)
-        puts("\nThe restored database has every event of the former one.");
+    gethostname(host, sizeof(host) - 1);
+    TRY(restore_query(r, db,
+                      SQL(restore_other_hosts, .host = TEXT(host),
+                          .since = INT(r->dumped_at - RESTORE_EVIDENCE_SECONDS)),
+                      &rows));
+    if (db_value(rows, 0, HOST) != NULL)
+        restore_note_gap(r, "the host %s has received events too", db_value(rows, 0, HOST));
+    if (db_true(rows, 0, LISTENS))
+        restore_note_gap(r, "PostgreSQL's listen_addresses lets other hosts store events too");
     return ST_OK;
 }
 
-static void print_step(struct report *t, const char *text)
+/* A former database that cannot be read proves nothing either way. */
+static enum status check_former(struct restoration *r, struct db *db)
 {
-    printf("%d. %s\n", ++t->step, text);
+    SCOPED(db_rows) *events = NULL, *lacking = NULL;
+    SCOPED(db) *former = NULL;
+
+    if (r->record.former[0] == '\0' || restore_open(r, r->record.former, &former) != ST_OK ||
+        restore_query(r, former, SQL(restore_former_events, .since = INT(r->dumped_at)), &events) !=
+            ST_OK)
+        return ST_OK;
+    TRY(restore_query(
+        r, db, SQL(restore_lacking_events, .keys = TEXT(db_value(events, 0, DB_ONLY_COLUMN))),
+        &lacking));
+    r->results.only_in_former = db_number(lacking, 0, DB_ONLY_COLUMN);
+    if (r->results.only_in_former > 0)
+        restore_note_gap(r, "the former database has events without a copy");
+    return ST_OK;
+}
+
+static enum status conclude(struct restoration *r, struct db *db)
+{
+    TRY(check_former(r, db));
+    TRY(check_other_hosts(r, db));
+    if (r->gap_reason[0] != '\0')
+        return ST_OK;
+    return restore_query(
+        r, db, SQL(restore_resolve, .reason = TEXT(REVIEW_RESTORE_GAP), .since = INT(r->dumped_at)),
+        NULL);
+}
+
+static const char *plural(int64_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+static void print_results(const struct restoration *r)
+{
+    const struct restore_results *results = &r->results;
+
+    printf("%" PRId64 " event%s since the dump came back", results->returned,
+           plural(results->returned));
+    if (r->gap_reason[0] == '\0')
+        puts(", and none is missing.");
+    else
+        printf(". Others may be missing, because %s.\n", r->gap_reason);
+    if (results->without_effect > 0)
+        printf("The handlers' effects of %" PRId64 " event%s are lost, because erase or purge had "
+               "removed the content.\n",
+               results->without_effect, plural(results->without_effect));
 }
 
 /* Prints a command that has one word from a database. */
-static void print_command(const char *program, const char *start, const char *word, const char *end)
+static void print_command(const char *start, const char *word)
 {
     SCOPED(buf) line = BUF(TEXT_MAX);
 
-    buf_format(&line, "%s %s", program, start);
-    if (word != NULL)
-        text_shell_word(&line, word);
-    buf_text(&line, end);
+    buf_text(&line, start);
+    text_shell_word(&line, word);
     if (!buf_failed(&line))
-        print_clean("     ", line.data);
+        printf("     %s\n", line.data);
 }
 
-/* A section with tenants cannot be reconciled as a whole. */
-static const struct restore_section *section_of(const struct restore_site *site,
-                                                const char *endpoint)
+static void print_resume(const struct restoration *r, bool has_gaps, const char *guide)
 {
-    static const struct restore_section unknown = {.recovery = RECOVERY_NONE};
-
-    for (size_t i = 0; i < ARRAY_LEN(site->sections) && site->sections[i].name[0] != '\0'; i++) {
-        if (tenant_same_section(site->sections[i].name, endpoint) &&
-            site->sections[i].has_tenants == (tenant_of(endpoint) != NULL))
-            return &site->sections[i];
-    }
-    return &unknown;
+    printf("Resume the forwards and sinks:\n     %s backup resume\n", cmd_program());
+    if (has_gaps)
+        printf("   A route without marks may apply some events twice, so first read \"If events "
+               "may be missing\" in %s\n",
+               guide);
+    if (r->results.unknown_forwards > 0)
+        printf("   The database lacks %" PRId64 " forward%s that hookonce has delivered since the "
+               "dump, as after a backfill. Check with %s forward list that none is sent again.\n",
+               r->results.unknown_forwards, plural(r->results.unknown_forwards), cmd_program());
+    if (r->results.unknown_messages > 0)
+        printf("   Handlers have sent %" PRId64
+               " message%s since the dump that the database lacks. "
+               "Unless it has an idempotency_key, each is sent again with a new id. To prevent "
+               "that, first find it with %s outbox list, and skip it.\n",
+               r->results.unknown_messages, plural(r->results.unknown_messages), cmd_program());
 }
 
-enum { REVIEW, ENDPOINT, SINCE, UNTIL, HAD_NO_EVENT };
-
-static void print_reconcile(const struct db_rows *reviews, int row)
-{
-    char options[TEXT_MAX];
-
-    snprintf(options, sizeof(options), " --all %s %s",
-             db_true(reviews, row, HAD_NO_EVENT) ? "--from" : "--since",
-             db_value(reviews, row, SINCE));
-    print_command(cmd_program(), "reconcile ", db_value(reviews, row, ENDPOINT), options);
-}
-
-static void print_recovery(struct report *t, const struct db_rows *reviews, int row)
-{
-    const char *endpoint = db_value(reviews, row, ENDPOINT), *since = db_value(reviews, row, SINCE),
-               *review = db_value(reviews, row, REVIEW);
-    const struct restore_section *section = section_of(&t->r->site, endpoint);
-    const bool can_fetch = section->recovery == RECOVERY_RECONCILE && since != NULL;
-    char name[CONF_ENDPOINT_MAX + 1], period[2 * TEXT_TIME_MAX + 16], text[TEXT_MAX];
-
-    text_clean(name, sizeof(name), endpoint, sizeof(name), 0);
-    snprintf(period, sizeof(period), "%s%s until %s", since != NULL ? " from " : "",
-             since != NULL ? since : "", db_value(reviews, row, UNTIL));
-    if (section->recovery == RECOVERY_UNSAFE) {
-        snprintf(text, sizeof(text),
-                 "Check which events of %s%s your application lacks. Do not fetch them all, "
-                 "because the front has passed some to the route. Then resolve the review:",
-                 name, period);
-        print_step(t, text);
-        print_command(cmd_program(), "review resolve ", review, " --note checked");
-        return;
-    }
-    if (can_fetch && section->missing_keys[0] == '\0') {
-        snprintf(text, sizeof(text),
-                 "Fetch the events that %s lacks, which resolves its review:", name);
-        print_step(t, text);
-        print_reconcile(reviews, row);
-        return;
-    }
-    snprintf(text, sizeof(text),
-             "Have the provider of %s resend its events%s%s. Then resolve the review:", name,
-             period, can_fetch ? "" : ", which hookonce cannot fetch");
-    print_step(t, text);
-    print_command(cmd_program(), "review resolve ", review, " --note resent");
-    if (can_fetch) {
-        printf("   Or add %s to the endpoint in " BACKUP_CONF
-               ", and fetch them, which resolves the review:\n",
-               section->missing_keys);
-        print_reconcile(reviews, row);
-    }
-}
-
-static void print_former_steps(struct report *t)
-{
-    char guide[CONF_PATH_MAX];
-
-    if (t->events > 0) {
-        print_step(t, "List the events that are still missing:");
-        print_command(cmd_program(), "backup compare", NULL, "");
-        printf(
-            "   To send them from the former database, see \"Recover events without reconcile\" in %s\n",
-            installed_guide(RESTORE_GUIDE, guide));
-    }
-    if (!t->is_whole)
-        print_step(
-            t,
-            "Repeat any skip, pause or erase --unprocessed since the dump. hookonce may have no record of them.");
-    else if (t->actions > 0)
-        print_step(
-            t,
-            "Repeat any skip or erase --unprocessed that is listed above. The pauses that were in force are kept.");
-}
-
-/* erase keeps an event until it is sent, so this step follows the end of the pauses. */
-static void print_erasure_step(struct report *t)
-{
-    if (t->is_whole && t->erased == 0 && t->actions == 0)
-        return;
-    print_step(
-        t,
-        "Once the missing events have arrived and been sent, repeat every erase since the dump, and any command that it prints.");
-    puts(
-        "   While it reports records as \"not processed or sent yet\", wait and run it again, or the new dump will have them.");
-}
-
-static enum status print_steps(struct report *t)
+static enum status print_steps(const struct restoration *r, struct db *db)
 {
     SCOPED(db_rows) *reviews = NULL, *paused = NULL;
-    char guide[CONF_PATH_MAX];
+    char guide[CONF_PATH_MAX], time[TEXT_TIME_MAX];
+    int step = 0;
 
-    TRY(restore_query(t->r, t->restored, SQL(restore_reviews, .reason = TEXT(REVIEW_RESTORE_GAP)),
-                      &reviews));
-    TRY(restore_query(t->r, t->restored, restore_own_pauses_sql, NULL, &paused));
+    TRY(restore_query(r, db, SQL(restore_reviews, .reason = TEXT(REVIEW_RESTORE_GAP)), &reviews));
+    TRY(restore_query(r, db, restore_own_pauses_sql, NULL, &paused));
+    installed_guide(RESTORE_GUIDE, guide);
     puts("\nRemaining steps:");
+    if (r->results.spooled > 0)
+        printf("%d. Get %" PRId64 " request%s out of the spool, as %s causes advises.\n", ++step,
+               r->results.spooled, plural(r->results.spooled), cmd_program());
+    if (r->results.stranded > 0)
+        printf("%d. Correct the cause, and run %s backup restore --again. Otherwise the next dump "
+               "deletes the only copy of %" PRId64 " request%s.\n",
+               ++step, cmd_program(), r->results.stranded, plural(r->results.stranded));
+    if (r->results.only_in_former > 0)
+        printf("%d. Send the %" PRId64 " event%s that only the former database has: see \"Recover "
+               "events from the former database\" in %s\n",
+               ++step, r->results.only_in_former, plural(r->results.only_in_former), guide);
     for (int row = 0; row < db_rows_count(reviews); row++)
-        print_recovery(t, reviews, row);
-    print_former_steps(t);
+        printf("%d. %s\n", ++step, db_value(reviews, row, DB_ONLY_COLUMN));
     if (db_number(paused, 0, DB_ONLY_COLUMN) > 0) {
-        print_step(
-            t,
-            "Resume the forwards and sinks. They will repeat what they have sent since the dump:");
-        print_command(cmd_program(), "backup resume", NULL, "");
-        printf(
-            "   A route with marks, such as those of once(), skips those events. Any other applies them twice, so first read \"Before you resume\" in %s\n",
-            installed_guide(RESTORE_GUIDE, guide));
+        printf("%d. ", ++step);
+        print_resume(r, db_rows_count(reviews) > 0, guide);
     }
-    print_erasure_step(t);
-    print_step(t, "Take a new dump:");
-    print_command(cmd_program(), "backup run", NULL, "");
-    if (t->has_former) {
-        print_step(t, t->is_whole && t->events == 0
-                          ? "Drop the former database:"
-                          : "Drop the former database, but only once no event is missing:");
-        print_command("sudo -u " BACKUP_ADMIN, "dropdb ", t->r->record.former, "");
+    printf("%d. Repeat every erase since %s, because the dump still has that data. Then take a new "
+           "dump:\n     %s backup run\n",
+           ++step, r->dumped_at != 0 ? text_utc(r->dumped_at, time) : "the dump began",
+           cmd_program());
+    if (r->record.former[0] != '\0') {
+        printf("%d. Drop the former database%s:\n", ++step,
+               db_rows_count(reviews) > 0 ? ", but only once no event is missing" : "");
+        print_command("sudo -u " BACKUP_ADMIN " dropdb ", r->record.former);
     }
     return ST_OK;
 }
 
-static enum status report(struct report *t)
+static enum status report(struct restoration *r, struct db **db)
 {
-    TRY(restore_open(t->r, t->r->site.place.dbname, &t->restored));
-    TRY(compare_databases(t));
-    return print_steps(t);
+    TRY(restore_open(r, r->site.place.dbname, db));
+    if (r->results.are_known) {
+        TRY(conclude(r, *db));
+        print_results(r);
+    }
+    return print_steps(r, *db);
 }
 
 enum status restore_report(void *restoration)
 {
-    struct report t = {.r = restoration};
-    enum status status;
+    SCOPED(db) *db = NULL;
+    const enum status status = report(restoration, &db);
 
-    status = report(&t);
-    status = restore_db_result(t.restored, status);
-    db_free(t.restored);
-    return status;
+    return restore_db_result(db, status);
 }

@@ -5,58 +5,28 @@
 #include "common/clock.h"
 #include "conf/session.h"
 #include "outbox/review_reasons.h"
-#include "reconcile/reconcile.h"
 
 #include <stdio.h>
 
 enum { SESSION_MS = 30000 };
 
-static enum status load_session(struct conf **conf, struct db **db)
+static enum status load_conf(struct conf **conf)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     char error[CONF_ERROR_MAX];
     const enum status status = conf_load(BACKUP_CONF, &lookup, conf, error);
 
-    if (status != ST_OK)
-        return restore_fail(status, "%s", error);
+    return status == ST_OK ? ST_OK : restore_fail(status, "%s", error);
+}
+
+static enum status load_session(struct conf **conf, struct db **db)
+{
+    TRY(load_conf(conf));
     *db = conf_session(*conf, NULL);
     if (*db == NULL)
         return restore_fail(ST_NOMEM, "out of memory");
     db_until(*db, clock_ms() + SESSION_MS);
     return ST_OK;
-}
-
-static enum recovery recovery_of(const struct conf_endpoint *e)
-{
-    if (e->rule == RULE_FRONT)
-        return RECOVERY_UNSAFE;
-    if (e->policy.scheme == NULL || !reconcile_supports(e))
-        return RECOVERY_NONE;
-    return RECOVERY_RECONCILE;
-}
-
-static void name_missing_keys(const struct conf_endpoint *e, struct restore_section *section)
-{
-    const char *api = reconcile_missing_api(e);
-    const bool lacks_key = e->written_key.count == 0;
-
-    snprintf(section->missing_keys, sizeof(section->missing_keys), "%s%s%s%s",
-             lacks_key ? "api_key = file:/PATH" : "", lacks_key && api != NULL ? " and " : "",
-             api != NULL ? "api = " : "", api != NULL ? api : "");
-}
-
-static void read_sections(const struct conf *conf, struct restore_site *site)
-{
-    restore_endpoints(conf, site->endpoints);
-    restore_sinks(conf, site->sinks);
-    for (int i = 0; i < conf->count; i++) {
-        snprintf(site->sections[i].name, sizeof(site->sections[i].name), "%s",
-                 conf->endpoints[i].name);
-        site->sections[i].recovery = recovery_of(&conf->endpoints[i]);
-        site->sections[i].has_tenants = conf->endpoints[i].has_tenants;
-        if (site->sections[i].recovery == RECOVERY_RECONCILE)
-            name_missing_keys(&conf->endpoints[i], &site->sections[i]);
-    }
 }
 
 /* Behind a pooler, only the server knows the real names. The login fails if the database is gone or
@@ -90,20 +60,29 @@ enum status restore_read_site(void *restoration)
         snprintf(site->place.dbname, DB_PLACE_MAX, "%s", site->place.user);
     if (db_schema(db) != NULL)
         snprintf(site->schema, sizeof(site->schema), "%s", db_schema(db));
-    site->keep_receipts = conf_retention(conf, KEEP_RECEIPTS);
-    read_sections(conf, site);
+    restore_endpoints(conf, site->endpoints);
+    restore_sinks(conf, site->sinks);
     ask_server(db, site);
     return ST_OK;
 }
 
-enum status restore_enter_site(void *restoration UNUSED)
+enum status restore_read_notes(void *restoration UNUSED)
+{
+    SCOPED(conf) *conf = NULL;
+
+    TRY(load_conf(&conf));
+    return restore_print_notes(conf);
+}
+
+enum status restore_enter_site(void *restoration)
 {
     SCOPED(conf) *conf = NULL;
     SCOPED(db) *db = NULL;
 
     TRY(load_session(&conf, &db));
     if (db_ready(db) == ST_OK &&
-        db_query(db, SQL(restore_end_period, .reason = TEXT(REVIEW_RESTORE_GAP)), NULL) == ST_OK)
+        db_query(db, SQL(restore_end_period, .reason = TEXT(REVIEW_RESTORE_GAP)), NULL) == ST_OK &&
+        restore_replay(restoration, conf, db) == ST_OK)
         return ST_OK;
     return restore_fail(ST_DB_SQL,
                         "the database is restored, but hookonce cannot use it: %s\nCorrect that, "

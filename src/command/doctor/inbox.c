@@ -82,7 +82,7 @@ static void report_figures(struct doctor *d, const struct conf *conf)
 
     if (h->failure != ST_OK)
         return;
-    if (h->unexpected_roles == NULL)
+    if (findings_find(&h->findings, FINDING_TABLES_EXPOSED, NULL) == NULL)
         doctor_report(d, DOCTOR_OK, "rights", "no unexpected roles have table privileges");
     if (findings_find(&h->findings, FINDING_PURGE_OVERDUE, NULL) == NULL)
         doctor_report(d, DOCTOR_OK, "purge", "no payloads are overdue for purging");

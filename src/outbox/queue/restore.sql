@@ -14,7 +14,8 @@ SELECT (has_column_privilege('outbox', 'routing', 'UPDATE') AND NOT pg_is_in_rec
 -- Gives the database its present identity, upon which a trigger advances the sequences, and opens the reviews for the
 -- missing period. Returns the numbers of adopted databases and of reviews.
 -- $lacks_events  whether the database may lack events; null: it does if it came from a dump
--- $endpoints     the configured endpoints, in lines of a name, a provider and perhaps the word front
+-- $endpoints     the configured endpoints, in lines of a name, a provider and perhaps the word front or tenants
+-- $fetchable     the providers that reconcile supports
 -- $reason        of the reviews
 
 -- 1. Did the database come from a dump? Only then has the table another OID: a failover and pg_upgrade keep it.
@@ -44,17 +45,17 @@ WITH origin AS (
   SELECT w.endpoint, max(w.provider) AS provider, min(w.received_at) FILTER (WHERE NOT w.test) AS first_at
     FROM webhook_inbox AS w GROUP BY w.endpoint
 ), configured AS (
-  SELECT split_part(line, ' ', 1) AS endpoint, split_part(line, ' ', 2) AS provider, split_part(line, ' ', 3) = 'front' AS has_front
+  SELECT split_part(line, ' ', 1) AS endpoint, split_part(line, ' ', 2) AS provider, split_part(line, ' ', 3) AS trait
     FROM unnest(string_to_array($endpoints, E'\n')) AS line WHERE line <> ''
 ), endpoints AS (
-  SELECT endpoint, coalesce(nullif(c.provider, ''), w.provider, '') AS provider, w.first_at, c.has_front
+  SELECT endpoint, coalesce(nullif(c.provider, ''), w.provider, '') AS provider, w.first_at, c.trait
     FROM received AS w FULL JOIN configured AS c USING (endpoint)
 
 -- 4. What period does each lack? The provider's times precede ours, so the period begins an hour early, but not before the
 --    endpoint's first receipt: earlier events may have gone to another program. Without any data, its start is unknown.
 --    An open review of an earlier restore is extended.
 ), periods AS (
-  SELECT e.endpoint, coalesce(r.provider, e.provider) AS provider, e.has_front,
+  SELECT e.endpoint, coalesce(r.provider, e.provider) AS provider, e.trait,
          (e.first_at <= d.at AND (r.detail ? 'had_no_event') IS NOT TRUE) IS TRUE AS was_in_use,
          CASE WHEN d.at IS NOT NULL AND (r.id IS NULL OR r.detail ? 'from')
               THEN date_trunc('second', least(greatest(d.at - interval '1 hour', least(d.at, e.first_at)),
@@ -65,14 +66,19 @@ WITH origin AS (
 
 -- 5. Open the reviews. An endpoint without an event may be newer than its period, so its command holds back what the
 --    route may have had directly. Behind a front, the route has had most missing events, so no command is safe.
+--    reconcile takes one tenant at a time.
 ), reviews AS (
   INSERT INTO webhook_reviews AS r (provider, endpoint, event_id, reason, detail)
   SELECT p.provider, p.endpoint, 'restore', $reason, jsonb_strip_nulls(jsonb_build_object(
          'from', p.since, 'until', date_trunc('second', now()),
          'error', coalesce('events from ' || utc || ' until', 'any events from before') || ' the restore at '
                   || to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') || ' may be missing',
-         'advice', CASE WHEN p.has_front THEN 'the route may have had them from the front: check which the application lacks, and resolve this review'
-                        ELSE coalesce('run hookonce ' || command || ', or ', '') || 'have the provider resend them and resolve this review' END,
+         'advice', CASE
+           WHEN p.trait = 'front' THEN 'the route may have had them from the front: check which the application lacks, and resolve this review'
+           WHEN p.provider <> ALL (string_to_array($fetchable, ' ')) OR command IS NULL
+           THEN 'check which the application lacks, have the provider resend those if it can, and resolve this review'
+           WHEN p.trait = 'tenants' THEN 'fetch the events of each tenant that has no review of its own, and resolve this review'
+           ELSE 'run hookonce ' || command || ', which needs the endpoint''s api_key; or have the provider resend them and resolve this review' END,
          'had_no_event', nullif(NOT p.was_in_use, false)))
     FROM periods AS p, to_char(p.since AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') AS utc,
          textcat(format('reconcile %s --all %s ', p.endpoint, CASE WHEN p.was_in_use THEN '--since' ELSE '--from' END), utc) AS command

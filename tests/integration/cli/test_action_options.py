@@ -89,7 +89,7 @@ READERS = """providers, config, doctor, status, causes, alerts, rejected, page, 
 # These install, run or test a site. They select no stored data, and have no subcommands whose options they could ignore.
 OTHERS = "serve", "setup", "rotate", "migrate", "worker", "dispatch", "send", "trigger", "check-route", "selftest"
 # These need root and a host of their own, or a restore, so test_daily_backup.py and test_restore_command.py check their options.
-BACKUP = "backup", "backup restore", "backup compare", "backup resume", "backup enable", "backup disable", "backup run", "backup verify"
+BACKUP = "backup", "backup restore", "backup resume", "backup enable", "backup disable", "backup run", "backup verify"
 
 STATE = """
     SELECT name, string_agg(value, ' ' ORDER BY value) FROM (

@@ -67,6 +67,13 @@ class Gap(Dispatch):
         self.run_("review", "resolve", self.db.one("SELECT id FROM webhook_reviews WHERE endpoint = 'new'"), "--note", "resent")
         self.assertNotIn("restore_gap", self.run_("causes", code=None))
 
+    def test_it_names_reconcile_only_where_that_works(self):
+        self.db.sql("UPDATE webhook_inbox SET provider = 'shopify', endpoint = 'shop' WHERE event_id = 'evt_last'")
+        self.restore()
+        self.run_("migrate", "--restored")
+        self.assertEqual(self.advised("billing")[:2], ["reconcile", "billing"])
+        self.assertRegex(self.run_("review", "--endpoint", "shop"), "^(?s:(?!.*reconcile).*check which the application lacks)")
+
     def test_what_the_operator_is_told(self):
         """The review has both ends of the period, and one command ends the restore's pauses."""
         self.restore()

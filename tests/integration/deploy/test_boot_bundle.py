@@ -221,14 +221,15 @@ class Bundle(unittest.TestCase):
         self.check_works("www-data")
         lost = {**json.loads(hook.event(self.sent[-1], "customer.created", {"id": "cus_1"})), "object": "event", "created": int(time.time())}
         self.as_root(API, shlex.quote(json.dumps({"has_more": False, "data": [lost]})))
-        self.as_root('echo rk_live_1 >/etc/hookonce.billing.key; printf "$1" >>/etc/hookonce.conf',
-                     shlex.quote(guides.blocks("production", "Add an API key")[1] + "api = http://127.0.0.1:3001\n"))
+        self.as_root('echo rk_live_1 | install -m 640 -g hookonce /dev/stdin /etc/hookonce.billing.key; printf "$1" >>/etc/hookonce.conf',
+                     shlex.quote("api_key = file:/etc/hookonce.billing.key\napi = http://127.0.0.1:3001\n"))
         self.as_root("sudo -u postgres dropdb --force billing; sed -i '$d' /srv/events")
         self.deliver()
         advice = hook.wait_for(lambda: re.search(r"restore it with (sudo hookonce backup restore)", " ".join(mails.read_text().replace("=\n", "").split())), 600, "the alert")
         report = self.host.run(advice[1] + " --yes")
         self.assertNotIn("responder_down", self.host.run("sudo hookonce causes; sudo systemctl start hookonce-alerts", code=None))
-        self.host.run("cd /\n" + "\n".join(re.findall(r"(?m)^     (sudo .*)", report)))
+        fetches = ["sudo " + command for command in re.findall(r": run (hookonce reconcile [^,]*)", report)]
+        self.host.run("cd /\n" + "\n".join(fetches + re.findall(r"(?m)^     (sudo .*)", report)))
         self.check_works("www-data")
         hook.wait_for(lambda: "RESOLVED database unavailable" in mails.read_text(), 600, "the end of the alert")
 

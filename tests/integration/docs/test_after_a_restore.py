@@ -48,7 +48,8 @@ class AfterARestore(unittest.TestCase):
         """test_restore_command.py has the other situations."""
         self.host.run(API % ('{"has_more": false, "data": [%s]}' % event("evt_lost")))
         hook.wait_for(lambda: "has_more" in self.host.run("curl -s http://127.0.0.1:3001/v1/events", code=None), 60, "the API")
-        self.host.run("cd /\n" + "\n".join(re.findall(r"(?m)^     (sudo .*)", report)))
+        commands = re.findall(r": run (hookonce reconcile [^,]*)", report) + re.findall(r"(?m)^     (sudo .*)", report)
+        self.host.run("cd /\n" + "\n".join(commands))
 
     def check_goes_on(self):
         for name, outcome in ("evt_before", "duplicate"), ("evt_lost", "duplicate"), ("evt_later", "processed"):

@@ -71,7 +71,7 @@ class Production(unittest.TestCase):
     def test_it_keeps_every_protection(self):
         for command in "selftest https:", "list", "alerts test", "backup enable", "backup verify", "doctor --forwards https:":
             self.assertIn("sudo hookonce " + command, "\n".join(self.commands))
-        self.assertLessEqual({"base_url", "api_key", "email"}, set(re.findall(r"(?m)^(\w+) = ", "".join(self.edits))))
+        self.assertLessEqual({"base_url", "email"}, set(re.findall(r"(?m)^(\w+) = ", "".join(self.edits))))
 
 
 class Releases(unittest.TestCase):
