@@ -42,8 +42,8 @@ int64_t active_attempts_next_change(const struct active_attempts *active, int64_
 /* Returns whether nothing is left but results that could not be recorded. */
 bool active_attempts_are_stalled(const struct active_attempts *active);
 /* Runs the attempts until there are results to record or room to claim, but not past the
- * clock_ms latest. Starts no further attempt after close_at or a request to stop. */
-void active_attempts_run(struct active_attempts *active, int64_t latest);
+ * clock_ms until. Starts no further attempt after close_at or a request to stop. */
+void active_attempts_run(struct active_attempts *active, int64_t until);
 /* Starts claimed attempts in place of those that have ended, without waiting. Between two steps at
  * the database, this keeps the receivers busy. */
 void active_attempts_refill(struct active_attempts *active);
