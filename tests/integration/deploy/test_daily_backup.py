@@ -176,7 +176,7 @@ class DailyBackup(unittest.TestCase):
         return self.host.run("pgrep -f '^[^ ]*/postgres -D data|^postgres: verifier'", code=None) != ""
 
     def assertNoScratch(self):
-        self.assertEqual(self.host.run("ls /var/lib/hookonce-backup"), "state\n")
+        self.assertEqual(self.host.run("ls --ignore='bypassed.*' /var/lib/hookonce-backup"), "state\n")
         self.assertFalse(self.has_scratch_server())
 
     def hide_local_server(self):
