@@ -67,6 +67,9 @@ bool spool_in_use(const struct conf *conf) MUST_CHECK;
 /* Returns whether a spool has a marker, with one system call. */
 bool spool_has_marker(const struct conf_spool *conf, const char *marker) MUST_CHECK;
 
+/* Returns whether the directory above a path is this user's, and on a disk. */
+bool spool_may_create(const char *path) MUST_CHECK;
+
 bool spool_open(struct spool *s, const struct conf_spool *conf, enum spool_access how) MUST_CHECK;
 void spool_close(struct spool *s);
 /* Sets error, with the text of number unless that is 0. Returns false. */

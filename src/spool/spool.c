@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <limits.h>
 #include <linux/magic.h>
 #include <stdio.h>
@@ -58,6 +59,25 @@ static bool open_dir(struct spool *s, int at, const char *name, bool create, int
     return *fd >= 0 || spool_fail(s, errno, "cannot open the directory");
 }
 
+static bool is_in_memory(const struct statfs *fs)
+{
+    return fs->f_type == TMPFS_MAGIC || (uint32_t)fs->f_type == RAMFS_MAGIC;
+}
+
+bool spool_may_create(const char *path)
+{
+    char parent[PATH_MAX];
+    struct statfs fs;
+    struct stat st;
+
+    snprintf(parent, sizeof(parent), "%s", path);
+
+    const char *name = dirname(parent);
+
+    return stat(name, &st) == 0 && st.st_uid == geteuid() && statfs(name, &fs) == 0 &&
+           !is_in_memory(&fs);
+}
+
 static bool check_dir(struct spool *s, enum spool_access how)
 {
     struct statfs fs;
@@ -71,7 +91,7 @@ static bool check_dir(struct spool *s, enum spool_access how)
         return spool_fail(s, 0,
                           ADVICE("accessible to other users: chmod 700 it",
                                  "accessible to other users: set its mode to 700"));
-    if (fs.f_type == TMPFS_MAGIC || (uint32_t)fs.f_type == RAMFS_MAGIC)
+    if (is_in_memory(&fs))
         return spool_fail(s, 0, "on tmpfs, which a reboot empties: choose a directory on disk");
     return true;
 }

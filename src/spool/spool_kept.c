@@ -23,7 +23,8 @@ static int open_directory(const struct conf *conf)
     return open(conf->spool.kept, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 }
 
-/* The spool's own checks of the place apply to the copies too. */
+/* The spool's own checks of the place apply to the copies too. The health check reports a spool
+ * that exists and fails them, and the responder could not use another user's, so none is made. */
 static bool create_directory(struct spool *kept)
 {
     char parent[PATH_MAX];
@@ -33,6 +34,8 @@ static bool create_directory(struct spool *kept)
 
     snprintf(parent, sizeof(parent), "%s", kept->conf->kept);
     *strrchr(parent, '/') = '\0';
+    if (access(parent, F_OK) != 0 && !spool_may_create(parent))
+        return spool_fail(kept, 0, "the spool is missing, and this user has no disk for it there");
     is_usable = spool_open(&spool, &place, SPOOL_WRITE) || spool_fail(kept, 0, spool.error);
     spool_close(&spool);
     return is_usable && (mkdir(kept->conf->kept, 0700) == 0 || errno == EEXIST ||

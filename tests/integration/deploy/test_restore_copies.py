@@ -235,6 +235,14 @@ class Gaps(Site):
         self.assert_gap("the copies are complete only since")
         self.assertEqual(self.stored() & set(self.acknowledged), {"evt_dumped", "evt_after"})
 
+    def test_no_disk_for_a_spool(self) -> None:
+        """The backup creates none in memory, which the health check would then report."""
+        self.host.run("mount -t tmpfs -o uid=hookonce tmpfs /var/lib/hookonce")
+        self.assertIn("a restore may lack the events after this dump", self.dump())
+        self.assertFalse(self.host.path(KEPT).parent.exists())
+        self.drop()
+        self.assert_gap("this host has not kept copies")
+
     def test_an_earlier_dump(self) -> None:
         earlier = self.host.run("readlink %s/latest.dump" % DUMPS).strip()
         self.dump()
