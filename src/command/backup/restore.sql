@@ -54,30 +54,33 @@ SELECT p.endpoint FROM hookonce_pauses AS p, last WHERE p.paused_at < last.at AN
 -- name: restore_results
 -- Adds its arrival to the history of each event that has come back, and returns the members of struct restore_results.
 -- The last column names an event that was forwarded, and that the database lacks. $since: when the dump began.
+-- The tables have grown since their statistics were made, so set operations take the place of joins, which could be quadratic.
 -- include: kept_notes
 , returned AS (
-  SELECT provider, endpoint, event_id, test, to_timestamp((request ->> 'restored_us')::bigint / 1e6) AS at FROM webhook_inbox
+  SELECT provider, endpoint, event_id, to_timestamp((request ->> 'restored_us')::bigint / 1e6) AS at, test FROM webhook_inbox
    WHERE received_at >= to_timestamp($since::bigint) AND (request ->> 'restored_us')::bigint >= ($since::bigint - 60) * 1000000
 ), remembered AS (
   INSERT INTO hookonce_history (provider, endpoint, event_id, at, what)
-  SELECT provider, endpoint, event_id, at, 'arrived, and was stored again after a restore' FROM returned AS r
-   WHERE (SELECT true FROM hookonce_history AS h WHERE (h.endpoint, h.event_id, h.at) = (r.endpoint, r.event_id, r.at) LIMIT 1) IS NULL
-), unknown AS (
+  SELECT *, 'arrived, and was stored again after a restore'
+    FROM (SELECT provider, endpoint, event_id, at FROM returned EXCEPT SELECT provider, endpoint, event_id, at FROM hookonce_history) AS arrivals
+), delivered AS (
   -- Only an operator's note has replay.
-  SELECT DISTINCT message, endpoint, event_id FROM notes AS n
-   WHERE kind = 'delivered' AND replay IS NULL AND NOT EXISTS (SELECT FROM outbox AS o WHERE n.message =
-         -- include: kept_message_digest
-         )
+  SELECT message, endpoint, event_id FROM notes WHERE kind = 'delivered' AND replay IS NULL
+), unknown AS (
+  SELECT DISTINCT * FROM delivered
+   WHERE (message IN (SELECT message FROM delivered EXCEPT SELECT
+                      -- include: kept_message_digest
+                      FROM outbox AS o)) IS TRUE
 )
 SELECT (SELECT count(*) FROM returned WHERE NOT test),
-       (SELECT count(DISTINCT (w.endpoint, w.event_id)) FROM notes JOIN webhook_inbox AS w
-               ON (w.provider, w.endpoint, w.event_id) = (receipt ->> 'provider', receipt ->> 'endpoint', receipt ->> 'event_id')
-         WHERE receipt ->> 'outcome' = 'processed' AND w.last_error =
-               -- include: kept_removed_code
-       ),
+       (SELECT count(*) FROM (SELECT receipt ->> 'endpoint', receipt ->> 'event_id' FROM notes WHERE receipt ->> 'outcome' = 'processed'
+                              INTERSECT SELECT endpoint, event_id FROM webhook_inbox WHERE last_error =
+                              -- include: kept_removed_code
+                             ) AS without_effect),
        (SELECT count(*) FROM unknown WHERE endpoint IS NULL),
-       (SELECT count(*) FROM unknown AS u JOIN webhook_inbox AS w USING (endpoint, event_id) WHERE w.purged_digest IS NULL),
-       (SELECT min(event_id) FROM (SELECT endpoint, event_id FROM notes WHERE kind = 'delivered' AND endpoint IS NOT NULL
+       (SELECT count(*) FROM (SELECT endpoint, event_id FROM unknown
+                              INTERSECT SELECT endpoint, event_id FROM webhook_inbox WHERE purged_digest IS NULL) AS forwards),
+       (SELECT min(event_id) FROM (SELECT endpoint, event_id FROM delivered WHERE endpoint IS NOT NULL
                                    EXCEPT SELECT endpoint, event_id FROM webhook_inbox) AS lacking)
 
 
