@@ -46,7 +46,7 @@ WITH touched AS (
 
 -- 2. Describe their present states. Skipping a resent forward has made it delivered again.
 ), notes (note) AS (
-  SELECT json_build_object('kind', kind, 'sink', fate.sink, 'replay', CASE WHEN o.sink IS NOT NULL THEN coalesce(o.replay, '') END, 'message',
+  SELECT json_build_object('kind', fate.kind, 'sink', fate.sink, 'replay', CASE WHEN o.sink IS NOT NULL THEN coalesce(o.replay, '') END, 'message',
          -- include: kept_message_digest
          )
     FROM messages AS m, LATERAL (SELECT * FROM outbox WHERE id = m.id OFFSET 0) AS o, LATERAL (
@@ -106,7 +106,7 @@ SELECT json_object_agg(k.event_id, true) FROM
 -- name: kept_removed_event
 -- Returns a row if an event's copy with this $payload must go. It has the notes that take the copy's place, or null for a variant.
 SELECT CASE WHEN purged_digest IS NOT NULL THEN json_build_array(json_build_object('kind', 'removed', 'receipt', (
-         SELECT to_json(r) FROM (SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, livemode, test,
+         SELECT to_json(r.*) FROM (SELECT provider, endpoint, event_id, event_type, received_at, processed_at, outcome, livemode, test,
                                         purged_digest, purged_version, erased_at) AS r))) END
   FROM webhook_inbox AS w
  WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id)
@@ -154,22 +154,22 @@ WITH notes AS MATERIALIZED (
 , removed AS (
   INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, received_at, processed_at, outcome, last_error,
                              livemode, test, purged_digest, purged_version, erased_at)
-  SELECT r.provider, r.endpoint, r.event_id, r.event_type, '{}', r.received_at, coalesce(r.processed_at, at), 'ignored',
+  SELECT r.provider, r.endpoint, r.event_id, r.event_type, '{}', r.received_at, coalesce(r.processed_at, notes.at), 'ignored',
          -- include: kept_removed_code
          , r.livemode, r.test, r.purged_digest, r.purged_version, r.erased_at
-    FROM notes, json_populate_record(NULL::webhook_inbox, receipt) AS r
-   WHERE kind = 'removed'
+    FROM notes, json_populate_record(NULL::webhook_inbox, notes.receipt) AS r
+   WHERE notes.kind = 'removed'
       ON CONFLICT DO NOTHING
 ), reopened AS (
   UPDATE webhook_inbox AS w
      SET earlier_attempts = earlier_attempts + attempts, attempts = 0, available_at = now(), processed_at = NULL, outcome = NULL
     FROM of_receipts AS n
    WHERE (w.provider, w.endpoint, w.event_id) = (n.provider, n.endpoint, n.event_id)
-     AND kind = 'reopened' AND w.processed_at < n.at AND w.purged_digest IS NULL
+     AND n.kind = 'reopened' AND w.processed_at < n.at AND w.purged_digest IS NULL
 ), skipped AS (
   UPDATE webhook_inbox AS w SET processed_at = n.at, outcome = 'ignored', last_error = 'given up'
     FROM of_receipts AS n
-   WHERE (w.provider, w.endpoint, w.event_id) = (n.provider, n.endpoint, n.event_id) AND kind = 'skipped' AND w.processed_at IS NULL
+   WHERE (w.provider, w.endpoint, w.event_id) = (n.provider, n.endpoint, n.event_id) AND n.kind = 'skipped' AND w.processed_at IS NULL
   RETURNING w.provider, w.endpoint, w.event_id
 )
 UPDATE webhook_reviews SET resolved_at = now(), note = 'skipped'

@@ -145,7 +145,7 @@ SELECT grantee::regrole,
           FROM unnest('{TABLES,SEQUENCES,FUNCTIONS}'::text[]) AS kind)
   FROM holders
  WHERE to_regrole('hookonce') IN (SELECT grantee FROM holders)
-   AND (grantee IN (SELECT member FROM pg_auth_members WHERE roleid = to_regrole('hookonce'))
+   AND (grantee <> to_regrole('hookonce') AND pg_has_role(nullif(grantee, 0), to_regrole('hookonce')::oid, 'MEMBER')
         OR pg_get_userbyid(grantee) IN ('www-data', 'apache', 'lighttpd') AND pg_get_userbyid(grantee) <> current_user)
 
 -- name: schema_strays
