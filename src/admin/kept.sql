@@ -49,7 +49,9 @@ WITH touched AS (
   SELECT json_build_object('kind', fate.kind, 'sink', fate.sink, 'replay', CASE WHEN o.sink IS NOT NULL THEN coalesce(o.replay, '') END, 'message',
          -- include: kept_message_digest
          )
-    FROM messages AS m, LATERAL (SELECT * FROM outbox WHERE id = m.id OFFSET 0) AS o, LATERAL (
+    FROM messages AS m, LATERAL (
+         SELECT id, idempotency_key, sink, replay, replay_sinks, published_at, replayed_at, skipped_at, skipped_sinks, superseded, delivered_to
+           FROM outbox WHERE id = m.id OFFSET 0) AS o, LATERAL (
          SELECT 'reopened', unnest(coalesce(o.replay_sinks, '{NULL}')) WHERE o.published_at IS NULL AND o.replayed_at = now()
           UNION ALL SELECT 'skipped', unnest(o.skipped_sinks) WHERE o.skipped_at IS NULL
           UNION ALL SELECT 'skipped', NULL WHERE o.skipped_at IS NOT NULL AND NOT o.superseded

@@ -144,7 +144,7 @@ SELECT grantee::regrole,
        (SELECT string_agg(format('REVOKE ALL ON ALL %s IN SCHEMA %s FROM %s;', kind, schema, grantee::regrole), ' ')
           FROM unnest('{TABLES,SEQUENCES,FUNCTIONS}'::text[]) AS kind)
   FROM holders
- WHERE to_regrole('hookonce') IN (SELECT grantee FROM holders)
+ WHERE to_regrole('hookonce') IN (SELECT grantee FROM holders) AND EXISTS (SELECT FROM webhook_reviews AS r WHERE r.reason = 'restore_gap')
    AND (grantee <> to_regrole('hookonce') AND pg_has_role(nullif(grantee, 0), to_regrole('hookonce')::oid, 'MEMBER')
         OR pg_get_userbyid(grantee) IN ('www-data', 'apache', 'lighttpd') AND pg_get_userbyid(grantee) <> current_user)
 
