@@ -105,9 +105,6 @@ enum status reconcile(struct reconcile *r) MUST_CHECK;
 /* Returns whether the endpoint's provider is supported, that is, has an API that lists events. */
 bool reconcile_supports(const struct conf_endpoint *endpoint) MUST_CHECK;
 
-/* Returns the form of the key api if the endpoint must have that key and lacks it; else NULL. */
-const char *reconcile_missing_api(const struct conf_endpoint *endpoint) MUST_CHECK;
-
 /* Returns for how many days the provider with the longest memory lists its events. */
 int reconcile_listed_days_max(void) MUST_CHECK;
 

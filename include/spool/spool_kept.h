@@ -26,8 +26,9 @@
 #define KEPT_WITNESS_MAX 64
 const char *spool_kept_witness(const char *database, char path[KEPT_WITNESS_MAX]);
 
-/* Returns whether the directory exists. */
-bool spool_kept_exists(const struct conf *conf) MUST_CHECK;
+/* Call this before a change of the database that needs notes. Returns whether they are kept. Like
+ * the next two functions, it creates a missing directory, or else touches the witness. */
+bool spool_kept_prepare(const struct conf *conf) MUST_CHECK;
 /* Call this after the COMMIT, and before the response. */
 void spool_keep_request(const struct conf *conf, const struct request *r, int64_t arrived_us);
 /* Appends a JSON array of notes, which admin/kept.sql describes. NULL: they were lost. */
@@ -52,7 +53,7 @@ struct kept_copy {
 };
 
 /* Calls visit for each of the site's copies that was written before a time, oldest first, until it
- * fails. */
+ * fails. Empties the damaged ones. */
 enum status spool_kept_each(struct spool *kept, const struct conf *conf, int64_t before_us,
                             enum status (*visit)(void *self, const struct kept_copy *copy),
                             void *self) MUST_CHECK;

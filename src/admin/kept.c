@@ -16,7 +16,7 @@ enum status kept_commit(struct db *db, const struct conf *conf)
 {
     SCOPED(db_rows) *notes = NULL;
 
-    if (conf == NULL || !spool_kept_exists(conf))
+    if (conf == NULL || !spool_kept_prepare(conf))
         return db_end(db, ST_OK);
     TRY(db_end(db, db_query(db, kept_decisions_sql, NULL, &notes)));
     spool_keep_notes(conf, db_value(notes, 0, DB_ONLY_COLUMN));

@@ -50,15 +50,6 @@ bool reconcile_supports(const struct conf_endpoint *endpoint)
     return text_has_word(RESTORE_FETCHABLE, endpoint->policy.scheme->provider);
 }
 
-const char *reconcile_missing_api(const struct conf_endpoint *endpoint)
-{
-    const struct reconcile_provider *p = find_provider(endpoint);
-
-    return p != NULL && p->api == NULL && endpoint->api == NULL
-               ? "https://api.github.com/repos/OWNER/REPO/hooks/ID"
-               : NULL;
-}
-
 int reconcile_listed_days_max(void)
 {
     int days = 0;
@@ -85,7 +76,7 @@ bool reconcile_configured(const struct conf_endpoint *endpoint, char error[RECON
     api = endpoint->api != NULL ? endpoint->api : p->api;
     if (api == NULL) {
         problem = "the endpoint has no api: add api = ";
-        url = reconcile_missing_api(endpoint);
+        url = "https://api.github.com/repos/OWNER/REPO/hooks/ID";
     } else if (key == NULL && endpoint->has_tenants) {
         problem =
             "the tenant has no usable api_key: it must be in a private file that is not empty, named by api_key = file:/DIRECTORY/{tenant}.key";

@@ -93,7 +93,7 @@ static int open_to_write(const struct conf *conf)
     return fd;
 }
 
-bool spool_kept_exists(const struct conf *conf)
+bool spool_kept_prepare(const struct conf *conf)
 {
     SCOPED_FD fd = open_to_write(conf);
 

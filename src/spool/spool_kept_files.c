@@ -1,6 +1,7 @@
 /* Reads, rewrites and deletes the files of kept/. */
 #include "spool/spool_kept.h"
 
+#include "common/clock.h"
 #include "common/fd.h"
 #include "common/jsonobject.h"
 #include "spool/spool_site.h"
@@ -17,7 +18,7 @@
 #define NOTES     "notes."
 #define REWRITTEN "rewritten" /* a copy until it is renamed */
 
-enum { LOCK_MS = 60000, COPY_NAME_MAX = 48 };
+enum { LOCK_MS = 60000, COPY_NAME_MAX = 48, WRITING_US = 60000000 };
 
 static bool is_copy(const char *name)
 {
@@ -44,6 +45,16 @@ static int compare_names(const void *a, const void *b)
     return strcmp(a, b);
 }
 
+/* erase cannot find an event in a damaged copy, so only its name stays, for a restore to report.
+ * A new copy may look damaged while it is being written. */
+static void empty_damaged(const struct spool *kept, const char *name)
+{
+    if (strtoll(name, NULL, 10) > clock_wall_us() - WRITING_US)
+        return;
+
+    SCOPED_FD file = openat(kept->fd, name, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_CLOEXEC);
+}
+
 static enum status visit_file(struct spool *kept, const struct conf *conf, const char *name,
                               enum status (*visit)(void *, const struct kept_copy *), void *self)
 {
@@ -53,9 +64,14 @@ static enum status visit_file(struct spool *kept, const struct conf *conf, const
     struct kept_copy copy = {kept, &entry, NULL};
 
     snprintf(entry.name, sizeof(entry.name), "%s", name);
-    if (spool_read(kept, &entry, &content) == ST_OK &&
-        spool_record_parse(&content, &record) == RECORD_OK)
-        copy.record = &record;
+    if (spool_read(kept, &entry, &content) == ST_OK) {
+        const enum spool_parse parsed = spool_record_parse(&content, &record);
+
+        if (parsed == RECORD_OK)
+            copy.record = &record;
+        else if (parsed == RECORD_CORRUPT)
+            empty_damaged(kept, name);
+    }
     return copy.record == NULL || spool_site_owns(conf, record.site) ? visit(self, &copy) : ST_OK;
 }
 
@@ -71,6 +87,7 @@ enum status spool_kept_each(struct spool *kept, const struct conf *conf, int64_t
         spool_fail(kept, 0, "another command is using it");
         return ST_IO;
     }
+    spool_unmark(kept, REWRITTEN); /* a killed command may have left it */
     if (!spool_scan(kept, SPOOL_NEW, collect_copy, &names))
         return ST_IO;
     TRY(buf_status(&names, ST_NOMEM));

@@ -80,10 +80,12 @@ static enum status compare_with_database(const struct conf *conf)
     return kept_follow_removals(db, conf, clock_wall() - conf_retention(conf, KEEP_RECEIPTS));
 }
 
-/* A database that cannot be read takes no events either, so its failure leaves no gap. */
+/* A database that is gone takes no events, so only other failures may hide one without a copy. */
 static bool check(const struct job *job, const struct conf *conf, struct spool *kept)
 {
-    if (compare_with_database(conf) == ST_IO)
+    const enum status status = compare_with_database(conf);
+
+    if (status == ST_DB_TIMEOUT || (status != ST_OK && !status_of_database(status)))
         spool_kept_note_gap(kept);
     if (job->has_old_responder) {
         spool_mark(kept, KEPT_BYPASSED);

@@ -207,6 +207,15 @@ class Gaps(Site):
         self.drop()
         self.assert_gap("a program that keeps no copies here was noticed")
 
+    def test_the_hourly_run_cannot_finish(self) -> None:
+        """The database goes on taking events meanwhile, so one of them may have no copy."""
+        self.sql("""ALTER TABLE webhook_variants RENAME TO variants;
+                    CREATE FUNCTION too_slow() RETURNS SETOF variants LANGUAGE plpgsql AS 'BEGIN RAISE query_canceled; END';
+                    CREATE VIEW webhook_variants AS SELECT * FROM too_slow(); GRANT SELECT ON webhook_variants TO PUBLIC""")
+        self.host.run("hookonce backup run --if-due")
+        self.drop()
+        self.assert_gap("the copies are complete only since")
+
     def test_another_host_after_the_dump(self) -> None:
         """The provider's list has that event, whose forward is not sent again."""
         self.deliver_elsewhere("evt_elsewhere", "second")

@@ -75,6 +75,20 @@ class Kept(Case):
         self.hookonce("erase", "--yes", "--unprocessed", "bert@example.org", "--config", self.conf)
         self.assertEqual((b"anna@" in self.content(), b"bert@" in self.content()), (True, False))
 
+    def test_erase_leaves_nothing_in_a_damaged_file(self) -> None:
+        """A full disk cuts a copy short, and a killed erase leaves a rewritten one. A new copy may still be being written."""
+        self.debits("EV1")
+        copy = pathlib.Path(self.copies()[0])
+        cut = copy.read_bytes()[:-10]
+        self.assertIn(b"CU_EV1_1", cut)
+        damaged, unfinished = copy.with_name("1000000000000000.1"), copy.with_name("9000000000000000.1")
+        damaged.write_bytes(cut)
+        unfinished.write_bytes(cut[:20])
+        shutil.copy(copy, copy.with_name("rewritten"))
+        self.hookonce("erase", "--yes", "CU_EV1_1", "--config", self.conf)
+        self.assertNotIn(b"CU_EV1", self.content())
+        self.assertEqual((damaged.read_bytes(), unfinished.read_bytes()), (b"", cut[:20]))
+
     def test_purge_removes_a_copy_with_its_payload(self) -> None:
         self.send(push("old", b'{"ref": "old_branch"}'), word="processed")
         self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '40 days', processed_at = now() - interval '40 days'")
