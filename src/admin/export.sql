@@ -13,8 +13,7 @@ DECLARE hookonce_export NO SCROLL CURSOR FOR
 :candidates
 :select_columns
   FROM (SELECT e.*
-          FROM (SELECT * FROM candidates WHERE :event_scope AND :failure_hint AND
-                  -- include: on_listed_endpoint
+          FROM (SELECT * FROM candidates WHERE :event_scope AND :failure_hint AND :on_listed_endpoint
                  ORDER BY received_at, event_id, endpoint, provider OFFSET 0) AS w,
                LATERAL :event_of_receipt AS e
          WHERE :events_matching) AS e

@@ -19,15 +19,11 @@ CASE WHEN starts_with(o.idempotency_key, 'erased:') THEN substr(o.idempotency_ke
 
 -- part: kept_superseded_notes
 -- Notes on the forwards o that latest has skipped. A restore finds that out again, unless the newer event has been skipped or removed.
-SELECT json_build_object('kind', 'skipped', 'message',
-       -- include: kept_message_digest
-       ) AS note
+SELECT json_build_object('kind', 'skipped', 'message', :kept_message_digest) AS note
   FROM outbox AS o WHERE o.published_at IS NOT NULL AND o.skipped_at > now() - interval '7 days' AND o.superseded
 
 -- name: kept_superseded
-SELECT json_agg(note) FROM (
-  -- include: kept_superseded_notes
-) AS notes
+SELECT json_agg(note) FROM (:kept_superseded_notes) AS notes
 
 -- name: kept_decisions
 -- Returns the notes on what this transaction has decided.
@@ -47,8 +43,7 @@ WITH touched AS (
 -- 2. Describe their present states. Skipping a resent forward has made it delivered again.
 ), notes (note) AS (
   SELECT json_build_object('kind', fate.kind, 'sink', fate.sink, 'replay', CASE WHEN o.sink IS NOT NULL THEN coalesce(o.replay, '') END, 'message',
-         -- include: kept_message_digest
-         )
+         :kept_message_digest)
     FROM messages AS m, LATERAL (
          SELECT id, idempotency_key, sink, replay, replay_sinks, published_at, replayed_at, skipped_at, skipped_sinks, superseded, delivered_to
            FROM outbox WHERE id = m.id OFFSET 0) AS o, LATERAL (
@@ -61,10 +56,9 @@ WITH touched AS (
                            'provider', provider, 'endpoint', endpoint, 'event_id', event_id)
     FROM touched AS t, LATERAL (SELECT processed_at, last_error FROM webhook_inbox
                                  WHERE (provider, endpoint, event_id) = (t.provider, t.endpoint, t.event_id) OFFSET 0) AS w
-   WHERE processed_at IS NULL OR
-         -- include: has_skip_code
+   WHERE processed_at IS NULL OR :has_skip_code
    UNION ALL
-  -- include: kept_superseded_notes
+  :kept_superseded_notes
      AND (o.sink, o.aggregate_id) IN (SELECT sink, aggregate_id FROM outbox WHERE published_at IS NOT NULL AND skipped_at = now() AND ordered)
    UNION ALL
   SELECT json_build_object('kind', 'paused',
@@ -89,8 +83,7 @@ SELECT count(*) FROM (
   EXCEPT
   SELECT provider, endpoint, applied_as FROM webhook_variants
   EXCEPT
-  SELECT * FROM
-  -- include: kept_keys
+  SELECT * FROM :kept_keys
 ) AS uncopied
 
 -- part: kept_has_blank_variant
@@ -99,10 +92,8 @@ EXISTS (SELECT FROM webhook_variants AS v
 
 -- name: kept_suspects
 -- Returns an object with a member for each event id of which some content has been removed, or null.
-SELECT json_object_agg(k.event_id, true) FROM
-  -- include: kept_keys
- WHERE (SELECT purged_digest IS NOT NULL OR
-               -- include: kept_has_blank_variant
+SELECT json_object_agg(k.event_id, true) FROM :kept_keys
+ WHERE (SELECT purged_digest IS NOT NULL OR :kept_has_blank_variant
           FROM webhook_inbox AS w WHERE (w.provider, w.endpoint, w.event_id) = (k.provider, k.endpoint, k.event_id))
 
 -- name: kept_removed_event
@@ -112,9 +103,7 @@ SELECT CASE WHEN purged_digest IS NOT NULL THEN json_build_array(json_build_obje
                                         purged_digest, purged_version, erased_at) AS r))) END
   FROM webhook_inbox AS w
  WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id)
-   AND CASE WHEN purged_digest IS NOT NULL THEN true ELSE payload <> $payload::text::jsonb AND
-            -- include: kept_has_blank_variant
-       END
+   AND CASE WHEN purged_digest IS NOT NULL THEN true ELSE payload <> $payload::text::jsonb AND :kept_has_blank_variant END
 
 
 -- A restored database
@@ -138,8 +127,7 @@ WITH notes AS MATERIALIZED (
 -- resend has ended too, although the resend may not have been noted.
 , of_messages AS (
   SELECT o.id, o.published_at, o.delivered_to || o.skipped_sinks AS finished_sinks, n.*
-    FROM notes AS n JOIN outbox AS o ON n.message =
-         -- include: kept_message_digest
+    FROM notes AS n JOIN outbox AS o ON n.message = :kept_message_digest
    WHERE (n.at < o.replayed_at) IS NOT TRUE AND o.redacted IS NOT TRUE
      AND NOT EXISTS (SELECT FROM notes AS later
                       WHERE later.message = n.message AND later.at > n.at AND (later.sink = n.sink) IS NOT FALSE
@@ -151,14 +139,13 @@ WITH notes AS MATERIALIZED (
 
 -- name: kept_finish_receipts
 -- Stores the keys of removed events, and skips or reopens receipts.
--- include: kept_notes
--- include: kept_receipt_notes
+:kept_notes
+:kept_receipt_notes
 , removed AS (
   INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, received_at, processed_at, outcome, last_error,
                              livemode, test, purged_digest, purged_version, erased_at)
   SELECT r.provider, r.endpoint, r.event_id, r.event_type, '{}', r.received_at, coalesce(r.processed_at, notes.at), 'ignored',
-         -- include: kept_removed_code
-         , r.livemode, r.test, r.purged_digest, r.purged_version, r.erased_at
+         :kept_removed_code, r.livemode, r.test, r.purged_digest, r.purged_version, r.erased_at
     FROM notes, json_populate_record(NULL::webhook_inbox, notes.receipt) AS r
    WHERE notes.kind = 'removed'
       ON CONFLICT DO NOTHING
@@ -180,8 +167,8 @@ UPDATE webhook_reviews SET resolved_at = now(), note = 'skipped'
 -- name: kept_finish_delivered
 -- The trigger hookonce_message_withdrawn deletes the deliveries. A dispatcher finishes a handler's message once it has routed
 -- it again, and has found no further sink.
--- include: kept_notes
--- include: kept_message_notes
+:kept_notes
+:kept_message_notes
 , deliveries AS (
   SELECT id, array_agg(DISTINCT sink) AS sinks, max(at) AS at, bool_or(confirmed) AS confirmed FROM of_messages
    WHERE kind = 'delivered' AND published_at IS NULL AND (sink = ANY (finished_sinks)) IS NOT TRUE GROUP BY id
@@ -198,8 +185,8 @@ UPDATE webhook_reviews SET resolved_at = now(), note = 'delivered'
 
 -- name: kept_actions
 -- Returns whether to skip or else to resend, the only sink or null, and the messages' ids.
--- include: kept_notes
--- include: kept_message_notes
+:kept_notes
+:kept_message_notes
 SELECT kind = 'skipped', sink, array_agg(DISTINCT id) FROM of_messages
  WHERE kind = 'reopened' AND published_at < at
     OR kind = 'skipped' AND published_at IS NULL AND (sink = ANY (finished_sinks)) IS NOT TRUE
@@ -207,8 +194,7 @@ SELECT kind = 'skipped', sink, array_agg(DISTINCT id) FROM of_messages
 
 -- name: kept_set_replays
 -- Gives each forward the key that it had last.
--- include: kept_notes
+:kept_notes
 UPDATE outbox AS o SET replay = nullif(n.replay, '')
   FROM (SELECT DISTINCT ON (message) message, replay FROM notes WHERE replay IS NOT NULL ORDER BY message, at DESC) AS n
- WHERE o.sink IS NOT NULL AND coalesce(o.replay, '') <> n.replay AND n.message =
-       -- include: kept_message_digest
+ WHERE o.sink IS NOT NULL AND coalesce(o.replay, '') <> n.replay AND n.message = :kept_message_digest

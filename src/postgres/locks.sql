@@ -1,8 +1,8 @@
 -- All advisory locks that hookonce takes. Each ends with its transaction. Never change a key: during an upgrade, the programs of
 -- two releases must exclude each other.
 --
--- A part below is the key of a lock, for the arguments of pg_advisory_xact_lock. If it ends with a comma, the statement adds a
--- hash of what it locks. The functions in db/schema.sql cannot include a part, so they spell out lock_pause and these keys:
+-- A part below is the key of a lock, for the arguments of pg_advisory_xact_lock. To a single number, the statement adds a
+-- hash of what it locks. The functions in db/schema.sql cannot use a part, so they spell out lock_pause and these keys:
 --
 --   lock_variant_review  730947120, a hash             Only one request opens the review of a variant.
 --   lock_sink_arrivals   730947121, the sink           Stands in for lock_arrivals on all of the sink's aggregates.
@@ -26,15 +26,15 @@ SELECT pg_try_advisory_xact_lock(7309471202)::integer
 
 -- part: lock_pause
 -- No receipt is held back while its endpoint's pause ends.
-730947123,
+730947123
 
 -- part: lock_variants
 -- One request at a time keeps variants for an endpoint.
-730947124,
+730947124
 
 -- part: lock_refetch
 -- One worker at a time stores an object that it has fetched for an endpoint.
-730947131,
+730947131
 
 -- part: lock_routing
 -- One dispatcher at a time routes messages.
