@@ -72,7 +72,7 @@ struct alert_state {
 
 /* Missing files are an empty state. ST_IO (unreadable) and ST_JSON (corrupt) set error, and leave
  * that file's part empty. Release the state after a failure too. */
-enum status alert_state_load(const struct conf *conf, struct alert_state *state) MUST_CHECK;
+enum status alert_state_load(const struct conf *conf, struct alert_state *state);
 void alert_state_release(struct alert_state *state);
 /* Appends the document of alerts --json. */
 void alert_state_json(const struct conf *conf, const struct alert_state *state, struct buf *out);

@@ -25,8 +25,7 @@ void alerts_run_detached(const struct conf *conf);
 
 /* Sends a test alert to every configured channel and requests the heartbeat. Keeps the results for
  * alert_tests.h. ST_REFUSED: see errors. */
-enum status alerts_test(const struct conf *conf, const char *who,
-                        struct alert_errors *errors) MUST_CHECK;
+enum status alerts_test(const struct conf *conf, const char *who, struct alert_errors *errors);
 
 /* Returns whether this user can write the state, creating its directory if needed. */
 bool alerts_writable(const struct conf *conf, char error[ALERT_ERROR_MAX]) MUST_CHECK;
@@ -42,6 +41,6 @@ struct snooze_change {
 /* Starts, replaces or ends a snooze. If db is NULL or fails, the audit entry waits for the next
  * run. Any failure sets change->error; ST_USAGE is invalid input. */
 enum status alerts_snooze(const struct conf *conf, struct db *db, struct snooze_change *change,
-                          struct actor *actor) MUST_CHECK;
+                          struct actor *actor);
 
 #endif

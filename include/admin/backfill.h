@@ -29,14 +29,13 @@ struct backfill {
 /* Returns whether the sink, which may be NULL, is valid, and a valid endpoint forwards to it. */
 bool backfill_is_possible(const struct conf_sink *sink) MUST_CHECK;
 /* Finds the events and changes nothing. backfill_release must follow in any case. */
-enum status backfill_select(struct db *db, struct backfill *backfill) MUST_CHECK;
+enum status backfill_select(struct db *db, struct backfill *backfill);
 /* Forwards them in order of arrival. Each batch has its own deadline, and commits with an audit
  * log entry. actor NULL: works in the caller's transaction. */
-enum status backfill_apply(struct db *db, struct backfill *backfill,
-                           struct actor *actor) MUST_CHECK;
+enum status backfill_apply(struct db *db, struct backfill *backfill, struct actor *actor);
 /* Tells the health check that no event of the period is left to forward under the sink's current
  * filter. */
-enum status backfill_record(struct db *db, const struct backfill *backfill) MUST_CHECK;
+enum status backfill_record(struct db *db, const struct backfill *backfill);
 void backfill_release(struct backfill *backfill);
 
 #endif

@@ -22,7 +22,7 @@ enum {
 /* Lists the bindings of all endpoints, or of the named endpoint. Without a configuration, lists all
  * bindings, without their endpoints. The caller frees the rows. */
 enum status bindings_list(struct db *db, const struct conf *conf, const char *endpoint,
-                          struct db_rows **rows) MUST_CHECK;
+                          struct db_rows **rows);
 /* Returns what is wrong with a binding, as a message; NULL if nothing is. */
 const char *bindings_trouble(const struct db_rows *rows, int row);
 
@@ -36,6 +36,6 @@ bool bindings_splits_built_in(const struct db_rows *rows, int row);
 
 /* Records the bound functions' OIDs anew, which a restore changes, so that a function is still
  * found if it is renamed later. Does nothing for a role that may not change bindings. */
-enum status bindings_refresh(struct db *db) MUST_CHECK;
+enum status bindings_refresh(struct db *db);
 
 #endif

@@ -21,11 +21,11 @@ struct customers {
 /* For a search: uses the search index. since and until are times, or NULL or "" for no limit, and
  * limit the receipts that are read because the index lacks them. customers_release must follow. */
 enum status customers_search(struct db *db, const char *word, const char *since, const char *until,
-                             struct customers *found) MUST_CHECK;
+                             struct customers *found);
 /* For an erasure, which must not overlook a second customer: reads all receipts of the endpoint, or
  * with NULL of all endpoints. customers_release must follow. */
 enum status customers_scan(struct db *db, const char *word, const char *endpoint,
-                           struct customers *found) MUST_CHECK;
+                           struct customers *found);
 /* Legal on a zeroed struct. */
 void customers_release(struct customers *found);
 

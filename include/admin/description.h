@@ -38,10 +38,10 @@ struct description {
 
 /* These follow events_select, messages_select and backfill_select, and point into their results. */
 enum status describe_events(struct db *db, const struct conf *conf,
-                            const struct events_change *change, struct description *d) MUST_CHECK;
+                            const struct events_change *change, struct description *d);
 enum status describe_messages(struct db *db, enum message_action action,
                               const struct message_filter *filter,
-                              const struct selection *selection, struct description *d) MUST_CHECK;
+                              const struct selection *selection, struct description *d);
 void describe_backfill(struct db *db, const struct backfill *backfill, struct description *d);
 /* Adds to d the events that a backfill leaves out. These notes are separate because the command
  * prints them on standard output. */

@@ -65,12 +65,11 @@ struct erase_plan {
 /* conf may be NULL: then no spool is searched. It and the filter's strings must outlive the plan.
  * erase_plan_release must follow in any case. */
 enum status erase_scan(struct db *db, const struct conf *conf, const struct erase_filter *filter,
-                       struct erase_plan *plan) MUST_CHECK;
+                       struct erase_plan *plan);
 /* Returns what erase_scan would return now with the arguments of an earlier plan. It is faster,
  * because it skips the content of rows that did not have the word then, and have not changed. It
  * follows the same customers, whose address may be gone. The earlier plan must outlive this one. */
-enum status erase_rescan(struct db *db, const struct erase_plan *earlier,
-                         struct erase_plan *plan) MUST_CHECK;
+enum status erase_rescan(struct db *db, const struct erase_plan *earlier, struct erase_plan *plan);
 /* Returns match number n; NULL after the last one. */
 const struct erase_match *erase_match_at(const struct erase_plan *plan, int n);
 /* Returns whether the customer in this row of plan->customers has records that giving erase the id
@@ -82,7 +81,7 @@ bool erase_is_unmistakable(const char *id);
 /* Works in short transactions, each with an audit log entry from which the word is removed.
  * *erased counts the committed records, also after a failure. */
 enum status erase_apply(struct db *db, const struct erase_plan *plan, struct actor *actor,
-                        int64_t *erased) MUST_CHECK;
+                        int64_t *erased);
 void erase_plan_release(struct erase_plan *plan);
 
 #endif

@@ -13,12 +13,12 @@ struct sql_part event_failures_filter(bool wanted);
 
 /* Defines :failure_columns, a lateral relation with the failures of the event i. Its columns are
  * NULL for a role that may not read the histories, such as the monitoring role. */
-enum status event_failures_columns(struct db *db, struct sql_part *part) MUST_CHECK;
+enum status event_failures_columns(struct db *db, struct sql_part *part);
 
 enum { FAILED_HOUR_ENDPOINT, FAILED_HOUR_AGO };
 /* Returns a row for each endpoint and each of the last hours in which it had a failure; 0 hours ago
  * is the hour up to now. *rows is NULL for a role that may not read the histories. The caller frees
  * the rows. */
-enum status event_failures_hours(struct db *db, int hours, struct db_rows **rows) MUST_CHECK;
+enum status event_failures_hours(struct db *db, int hours, struct db_rows **rows);
 
 #endif

@@ -30,15 +30,14 @@ struct events_scan {
 /* Lists events, newest first. Scans backwards in periods, and no further than the page needs. The
  * caller frees the rows. */
 enum status events_list(struct db *db, const struct events_filter *filter, struct events_scan *scan,
-                        struct db_rows **rows) MUST_CHECK;
+                        struct db_rows **rows);
 
 /* Returns the part :candidates of events.sql that suits reading all events of the filter's period.
  */
 struct sql_part events_candidates(const struct events_filter *filter);
 
 /* Returns no row if the endpoint has events; else one value, the endpoints that have any. */
-enum status events_other_endpoints(struct db *db, const char *endpoint,
-                                   struct db_rows **rows) MUST_CHECK;
+enum status events_other_endpoints(struct db *db, const char *endpoint, struct db_rows **rows);
 
 enum events_action {
     EVENTS_RETRY,           /* failed and dead-lettered events; moves named pending ones */
@@ -79,19 +78,18 @@ struct events_change {
 
 /* Selects the events that the action applies to. Ignored events must pass their endpoint's filters
  * in conf; where conf is NULL or lacks the endpoint, the decision made on arrival stands. */
-enum status events_select(struct db *db, const struct conf *conf,
-                          struct events_change *change) MUST_CHECK;
+enum status events_select(struct db *db, const struct conf *conf, struct events_change *change);
 /* Returns the keys of the selected events whose receipts are to be changed. */
 const char *events_receipt_keys(const struct events_change *change);
 /* Changes those of the selected events that still qualify, and resolves their reviews. */
 enum status events_apply(struct db *db, const struct events_change *change, struct actor *actor,
-                         int64_t *changed) MUST_CHECK;
+                         int64_t *changed);
 /* The same in the caller's transaction, without an audit log entry. It moves no forward. */
 enum status events_write(struct db *db, const struct events_change *change, const char *note,
-                         int64_t *changed) MUST_CHECK;
+                         int64_t *changed);
 /* Replays delivered forwards alone, in the caller's transaction, which audit_begin has begun with
  * CODE_REPLAYED. ids: an array of message ids. Adds the number of their events to *changed. */
-enum status events_replay_forwards(struct db *db, const char *ids, int64_t *changed) MUST_CHECK;
+enum status events_replay_forwards(struct db *db, const char *ids, int64_t *changed);
 void events_change_release(struct events_change *change);
 
 /* Return true if the heartbeats show that none is running, and that cron does not run one. */

@@ -50,8 +50,7 @@ bool events_filter_reads_payloads(const struct events_filter *filter) MUST_CHECK
 /* Searches the filter's period for its word, if it has one, and adds the matches to filter->found.
  * That and filter->customers point into *keys, which must be NULL or from the previous call, and
  * which the caller frees. The caller has begun a transaction with view_begin. */
-enum status events_search(struct db *db, struct events_filter *filter,
-                          struct db_rows **keys) MUST_CHECK;
+enum status events_search(struct db *db, struct events_filter *filter, struct db_rows **keys);
 
 /* Returns the values of the set "filters" of sql_parts.sql, which point into filter and period,
  * so neither may be a copy that ends before them. period has EVENTS_PERIOD_MAX bytes; gcc 11 warns

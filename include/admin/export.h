@@ -58,11 +58,11 @@ struct export_visitor {
 };
 
 enum status export_scan(struct db *db, const struct export_query *query,
-                        const struct export_visitor *visitor) MUST_CHECK;
+                        const struct export_visitor *visitor);
 
 /* Returns one value, which names the first few of the ids that no stored event has, or is null. ids
  * are separated by newlines. The caller frees the rows. */
-enum status export_unknown_ids(struct db *db, const char *ids, struct db_rows **rows) MUST_CHECK;
+enum status export_unknown_ids(struct db *db, const char *ids, struct db_rows **rows);
 
 struct export_format {
     const char *name; /* the file name extension */
@@ -91,6 +91,6 @@ struct export_output {
  * After a failure its last line says so, unless nothing was written. ST_IO: the export was
  * cancelled, or a write failed. */
 enum status export_write(struct db *db, const struct export_query *query,
-                         struct export_output *output) MUST_CHECK;
+                         struct export_output *output);
 
 #endif

@@ -15,8 +15,8 @@ void export_follower_free(struct export_follower *f);
 SCOPED_POINTER(export_follower, export_follower_free);
 
 /* Notes which events are stored. They are written only if the query has a start time. */
-enum status export_follower_start(struct export_follower *f) MUST_CHECK;
+enum status export_follower_start(struct export_follower *f);
 /* Writes the events that have come to match, in whole records. ST_IO: a write failed. */
-enum status export_follower_poll(struct export_follower *f) MUST_CHECK;
+enum status export_follower_poll(struct export_follower *f);
 
 #endif

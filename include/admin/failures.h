@@ -28,6 +28,6 @@ extern const struct view failures_view;
 
 /* Lists open failures, oldest first. The caller frees the rows. */
 enum status failures_list(struct db *db, const struct failure_filter *filter,
-                          struct db_rows **rows) MUST_CHECK;
+                          struct db_rows **rows);
 
 #endif

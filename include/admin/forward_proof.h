@@ -23,7 +23,7 @@ struct forward_proof {
 bool forward_proof_applies(const struct conf_sink *sink);
 /* Any other sink gets PROOF_NONE. */
 enum status forward_proof_load(struct db *db, const struct conf_sink *sink,
-                               struct forward_proof *proof) MUST_CHECK;
+                               struct forward_proof *proof);
 /* Stores the result of a connection test. error is NULL if it has passed. */
 enum status forward_proof_store_test(struct db *db, const char *forward, const char *error);
 

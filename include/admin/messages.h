@@ -55,35 +55,32 @@ extern const struct view messages_sink_view; /* for a filter with a sink, which 
 extern const struct view messages_page_view, messages_forwards_page_view;
 /* The caller frees the rows. */
 enum status messages_list(struct db *db, const struct message_filter *filter,
-                          const struct view *view, struct db_rows **rows) MUST_CHECK;
+                          const struct view *view, struct db_rows **rows);
 
 /* Returns "EVENT to NAME" if the message with this key is a forward, and otherwise no row. The
  * caller frees the rows. */
-enum status messages_name_forward(struct db *db, const char *key, struct db_rows **rows) MUST_CHECK;
+enum status messages_name_forward(struct db *db, const char *key, struct db_rows **rows);
 
 /* Lists the state of some messages for each of their sinks. */
 extern const struct view messages_deliveries_view;
-enum status messages_deliveries(struct db *db, const char *ids, struct db_rows **rows) MUST_CHECK;
+enum status messages_deliveries(struct db *db, const char *ids, struct db_rows **rows);
 
 /* Finds the messages that the action would change. selection_release must follow. */
 enum status messages_select(struct db *db, enum message_action action,
-                            const struct message_filter *filter,
-                            struct selection *selection) MUST_CHECK;
+                            const struct message_filter *filter, struct selection *selection);
 
 /* Returns a row with a state and a count for each state of the selected messages, the most frequent
  * first. The caller frees the rows. */
 enum status messages_count_states(struct db *db, enum message_action action,
                                   const struct message_filter *filter,
-                                  const struct selection *selection,
-                                  struct db_rows **rows) MUST_CHECK;
+                                  const struct selection *selection, struct db_rows **rows);
 
 enum { MESSAGES_SINKS, MESSAGES_BESIDE_DEAD };
 /* Returns one row: the sinks that an action concerns, or NULL if no selected message waits for
  * several; and how many of those deliveries are under way beside a dead letter. For a filter
  * without a sink. The caller frees the rows. */
 enum status messages_name_sinks(struct db *db, const struct message_filter *filter,
-                                const struct selection *selection,
-                                struct db_rows **rows) MUST_CHECK;
+                                const struct selection *selection, struct db_rows **rows);
 
 /* The matching messages that a retry leaves out, each counted once. */
 struct messages_excluded {
@@ -93,18 +90,18 @@ struct messages_excluded {
     int64_t sending; /* counted only for a resend */
 };
 enum status messages_count_excluded(struct db *db, const struct message_filter *filter,
-                                    struct messages_excluded *excluded) MUST_CHECK;
+                                    struct messages_excluded *excluded);
 /* A retry also leaves out the unconfirmed forwards that their route has probably applied, unless an
  * operator has typed or chosen their ids. Returns one value: an array of their ids, or NULL. The
  * caller frees the rows. */
 enum status messages_find_probably_applied(struct db *db, const struct message_filter *filter,
-                                           struct db_rows **rows) MUST_CHECK;
+                                           struct db_rows **rows);
 
 /* Changes the selected messages that still match the filter, resolves their reviews, and unblocks
  * their aggregates. A filter for unsent states or for a cause takes a message only for the sinks
  * that it matches. Sinks that are gone or throttled are tried again; paused ones stay paused. */
 enum status messages_change(struct db *db, enum message_action action,
                             const struct message_filter *filter, const struct selection *selection,
-                            struct actor *actor, int64_t *changed) MUST_CHECK;
+                            struct actor *actor, int64_t *changed);
 
 #endif

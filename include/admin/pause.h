@@ -11,7 +11,7 @@
 enum { PAUSED_ENDPOINT, PAUSED_SINCE, PAUSED_HELD, PAUSED_BY, PAUSED_NOTE, PAUSED_RESUMING };
 
 /* Lists the paused endpoints. The caller frees the rows. */
-enum status pauses_list(struct db *db, struct db_rows **rows) MUST_CHECK;
+enum status pauses_list(struct db *db, struct db_rows **rows);
 /* Returns the endpoint's row, or -1. rows may be NULL. */
 int pauses_find(const struct db_rows *rows, const char *endpoint);
 /* Returns whether the endpoint is paused, or for a tenant, its section. rows may be NULL. */
@@ -24,7 +24,7 @@ struct pause_result {
 
 /* Pauses, then waits up to wait_ms for running handlers and forwards. */
 enum status pause_endpoint(struct db *db, const char *endpoint, struct actor *actor, int wait_ms,
-                           struct pause_result *result) MUST_CHECK;
+                           struct pause_result *result);
 
 struct resume_result {
     int64_t changed;         /* 0: it was not paused */
@@ -38,7 +38,6 @@ struct resume_result {
 /* Applies the held events in order of arrival, and ends the pause. Starts no event after the
  * clock_ms until. Sets the session's deadline for each step. conf may be NULL. */
 enum status resume_endpoint(struct db *db, const struct conf *conf, const char *endpoint,
-                            struct actor *actor, int64_t until,
-                            struct resume_result *result) MUST_CHECK;
+                            struct actor *actor, int64_t until, struct resume_result *result);
 
 #endif

@@ -25,14 +25,13 @@ struct preview {
 };
 
 /* Previews the arrival of an event that has no receipt. A handler's failure is returned. */
-enum status preview_request(struct db *db, const struct receipt *receipt,
-                            struct preview *preview) MUST_CHECK;
+enum status preview_request(struct db *db, const struct receipt *receipt, struct preview *preview);
 
 /* Previews the retry, replay or next attempt of a stored event. conf and endpoint may be NULL. A
  * handler's failure is a result. timeout_ms applies to the handler, and again to reading the rows.
  */
 enum status preview_retry(struct db *db, const struct conf *conf, const char *endpoint,
-                          const char *event_id, int timeout_ms, struct preview *preview) MUST_CHECK;
+                          const char *event_id, int timeout_ms, struct preview *preview);
 
 /* Returns processed, ignored, parked, failed or unchanged. */
 const char *preview_word(const struct preview *preview);

@@ -29,11 +29,11 @@ extern const struct privilege privileges[];
 void privileges_write(unsigned roles, const char *grantee, struct buf *sql);
 
 /* Finds out whether a role has been given any of the sets, itself or by a membership. */
-enum status privileges_has_any(struct db *db, const char *name, bool *has_any) MUST_CHECK;
+enum status privileges_has_any(struct db *db, const char *name, bool *has_any);
 /* Grants the services' role its privileges, and sets *is_first if it had none. A role that has been
  * given some of the sets gets no other: the administrator may have separated the roles. Granting
  * its own again restores what a dropped object has lost. The session must be the table owner's. */
-enum status privileges_renew(struct db *db, const char *name, bool *is_first) MUST_CHECK;
+enum status privileges_renew(struct db *db, const char *name, bool *is_first);
 
 /* Columns of privileges_missing. */
 enum { MISSING_PRIVILEGES /* separated by commas */, MISSING_ROLE };
@@ -41,6 +41,6 @@ enum { MISSING_PRIVILEGES /* separated by commas */, MISSING_ROLE };
  * those that this database user lacks. *rows is NULL, or has one
  * row, which the caller frees. */
 enum status privileges_missing(struct db *db, enum role role, const char *user,
-                               struct db_rows **rows) MUST_CHECK;
+                               struct db_rows **rows);
 
 #endif

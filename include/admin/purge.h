@@ -36,10 +36,10 @@ struct purge {
 };
 
 /* Fills in the counts and changes nothing. */
-enum status purge_preview(struct db *db, struct purge *purge) MUST_CHECK;
+enum status purge_preview(struct db *db, struct purge *purge);
 /* The counts are valid after a failure too. They are the note of the audit log entry, which is
  * then written if the database still takes it. */
-enum status purge_run(struct db *db, struct purge *purge, struct actor *actor) MUST_CHECK;
+enum status purge_run(struct db *db, struct purge *purge, struct actor *actor);
 /* Appends the counts as phrases, with a separator between them. would: "would be " or "". */
 void purge_describe(const struct purge *purge, const char *would, const char *separator,
                     struct buf *out);

@@ -33,7 +33,7 @@ extern const struct view rejected_view;
 /* Lists samples, newest first. ST_DB_SCHEMA if the role lacks the privilege.
  * The caller frees the rows. */
 enum status rejected_list(struct db *db, const struct rejected_filter *filter,
-                          struct db_rows **rows) MUST_CHECK;
+                          struct db_rows **rows);
 /* Appends a sample's request line and headers, one per line, without control characters. */
 void rejected_request(const struct db_rows *rows, int row, struct buf *out);
 

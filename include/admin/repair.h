@@ -43,14 +43,14 @@ struct repair {
 
 /* Fills in *repair and changes nothing. Reads only the catalogue and the version. Does not find the
  * obstacles that depend on the tables' rows. */
-enum status repair_check(struct db *db, struct repair *repair) MUST_CHECK;
+enum status repair_check(struct db *db, struct repair *repair);
 
 /* Restores the objects of the applied migrations and, if it is lost, the record of which were
  * applied. ST_REFUSED: see repair->obstacle; the caller must roll back. */
-enum status repair_run(struct db *db, struct repair *repair) MUST_CHECK;
+enum status repair_run(struct db *db, struct repair *repair);
 
 /* Like db_query, for a statement that continues the WITH clause of schema_objects.sql. */
 enum status repair_query(struct db *db, const char *sql, const struct db_params *params,
-                         struct db_rows **rows) MUST_CHECK;
+                         struct db_rows **rows);
 
 #endif

@@ -15,6 +15,6 @@ struct rotation_uses {
 
 /* The endpoint's rotation must have an id, and the role must be able to read requests. */
 enum status rotation_uses_count(struct db *db, const struct conf_endpoint *e,
-                                struct rotation_uses *uses) MUST_CHECK;
+                                struct rotation_uses *uses);
 
 #endif

@@ -39,14 +39,14 @@ struct rule_result {
  * header: a further line, with its line feed, or "". Returns as web_call does. The caller releases
  * response->body. */
 enum status rule_check_post(const char *url, const struct conf_endpoint *endpoint,
-                            const char *header, struct web_response *response) MUST_CHECK;
+                            const char *header, struct web_response *response);
 /* The same by a way that rule_check has found. */
 enum status rule_check_post_by(const struct rule_way *way, const struct conf_endpoint *endpoint,
-                               const char *header, struct web_response *response) MUST_CHECK;
+                               const char *header, struct web_response *response);
 /* The same with another time limit than 30 seconds. */
 enum status rule_check_post_within(int timeout_ms, const char *url,
                                    const struct conf_endpoint *endpoint, const char *header,
-                                   struct web_response *response) MUST_CHECK;
+                                   struct web_response *response);
 
 /* Tests a URL now, for an operator, and also the way from the front to the route, which runs the
  * route. Keeps the result if it is about the endpoint's declared rule. way: how the test has

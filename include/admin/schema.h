@@ -27,17 +27,17 @@ extern const char schema_objects_sql[];
  * such as a backup holds a table, retries until the deadline without blocking requests. Leaves
  * hookonce's objects with the inbox's owner, as far as the role may. *applied counts the applied
  * migrations. ST_REFUSED: see repair->obstacle. */
-enum status schema_migrate(struct db *db, struct repair *repair, int *applied) MUST_CHECK;
+enum status schema_migrate(struct db *db, struct repair *repair, int *applied);
 
 /* Finds what schema_migrate would repair, in a read-only way (repair_check). */
-enum status schema_check(struct db *db, struct repair *repair) MUST_CHECK;
+enum status schema_check(struct db *db, struct repair *repair);
 
 /* Finds the next step to an index that the migrations leave out for large tables. *rows has a
  * statement to run outside a transaction, or is NULL: nothing is left to do. only: the name of one
  * index; NULL: all. */
-enum status schema_next_index(struct db *db, const char *only, struct db_rows **rows) MUST_CHECK;
+enum status schema_next_index(struct db *db, const char *only, struct db_rows **rows);
 /* Finds such an index that should exist before schema_migrate. *rows has its name, or is NULL. */
-enum status schema_early_index(struct db *db, struct db_rows **rows) MUST_CHECK;
+enum status schema_early_index(struct db *db, struct db_rows **rows);
 
 /* Returns the newest migration that the tables have, which may be a later release's. 0: there are
  * no tables, or the query failed, as when the role lacks a privilege. */
@@ -48,17 +48,17 @@ int schema_version(struct db *db) MUST_CHECK;
 
 /* Explains a migration for which the role lacked a privilege: *rows has one sentence that names who
  * may migrate, or the missing GRANT; and whether another role owns the tables. */
-enum status schema_explain_denial(struct db *db, struct db_rows **rows) MUST_CHECK;
+enum status schema_explain_denial(struct db *db, struct db_rows **rows);
 
 /* Columns of schema_find_elsewhere. */
 enum { ELSEWHERE_SCHEMAS /* comma-separated */, ELSEWHERE_PATH };
 /* Finds inboxes in other schemas, if the session's schema has none or, without a schema, if the
  * search_path reaches none: schema_migrate would make a second inbox. */
-enum status schema_find_elsewhere(struct db *db, struct db_rows **rows) MUST_CHECK;
+enum status schema_find_elsewhere(struct db *db, struct db_rows **rows);
 
 /* Columns of schema_missing: the schema that the search_path names first, if it does not exist. */
 enum { NO_SCHEMA_NAME, NO_SCHEMA_PATH };
-enum status schema_missing(struct db *db, struct db_rows **rows) MUST_CHECK;
+enum status schema_missing(struct db *db, struct db_rows **rows);
 
 /* Columns of schema_unexpected_roles: roles whose privileges are not from roles.sql.
  */
@@ -69,11 +69,11 @@ enum {
     OPEN_ROWS /* false: row-level security keeps them out of all but the views */
 };
 /* *rows is NULL, or has one row. */
-enum status schema_unexpected_roles(struct db *db, struct db_rows **rows) MUST_CHECK;
+enum status schema_unexpected_roles(struct db *db, struct db_rows **rows);
 
 /* Columns of schema_name_collisions: another program's relations that have names of hookonce's
  * tables. */
 enum { TAKEN_NAMES /* comma-separated */, TAKEN_SCHEMA };
-enum status schema_name_collisions(struct db *db, struct db_rows **rows) MUST_CHECK;
+enum status schema_name_collisions(struct db *db, struct db_rows **rows);
 
 #endif

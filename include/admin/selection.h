@@ -23,7 +23,7 @@ struct selection {
  * message's id), and the id by which users name it.
  * ids: the requested ids, separated by newlines, or NULL. selection_release must follow. */
 enum status selection_load(struct db *db, const char *sql, const struct db_params *params,
-                           const char *ids, struct selection *selection) MUST_CHECK;
+                           const char *ids, struct selection *selection);
 /* Legal on a zeroed struct. */
 void selection_release(struct selection *selection);
 
@@ -37,15 +37,14 @@ enum {
  * that event counts, or else the last one, which may be SCOPE_ANY. Returns one row, which the
  * caller frees. */
 enum status selection_resolve_scopes(struct db *db, const char *ids, const char *scopes,
-                                     struct db_rows **rows) MUST_CHECK;
+                                     struct db_rows **rows);
 
 /* Returns one value: the sinks of the messages whose ids are the lines, separated by spaces. The
  * caller frees the rows. */
-enum status selection_find_sinks(struct db *db, const char *ids, struct db_rows **rows) MUST_CHECK;
+enum status selection_find_sinks(struct db *db, const char *ids, struct db_rows **rows);
 
 enum ids_kind { IDS_MESSAGES, IDS_EVENTS };
 /* Counts the stored events or messages, in any state, whose id is one of the lines. */
-enum status known_ids_count(struct db *db, enum ids_kind kind, const char *lines,
-                            int64_t *count) MUST_CHECK;
+enum status known_ids_count(struct db *db, enum ids_kind kind, const char *lines, int64_t *count);
 
 #endif

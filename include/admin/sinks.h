@@ -9,20 +9,17 @@
 #include "outbox/sink_state.h"
 
 /* Pauses a sink. *changed is 0 if it is paused already, else 1. */
-enum status sinks_pause(struct db *db, const char *name, struct actor *actor,
-                        int64_t *changed) MUST_CHECK;
+enum status sinks_pause(struct db *db, const char *name, struct actor *actor, int64_t *changed);
 /* Ends any hold, and makes delayed messages due. *changed is 0 if the sink is active, else 1. */
-enum status sinks_resume(struct db *db, const char *name, struct actor *actor,
-                         int64_t *changed) MUST_CHECK;
+enum status sinks_resume(struct db *db, const char *name, struct actor *actor, int64_t *changed);
 
 /* After a restore: pauses the sinks of restore_sinks, and all that the database knows. names may be
  * NULL. *changed counts those that were not paused. */
 enum status sinks_pause_restored(struct db *db, const char *names, struct actor *actor,
-                                 int64_t *changed) MUST_CHECK;
+                                 int64_t *changed);
 /* Ends only those pauses. Lists every sink that was paused. The caller frees the rows. */
 enum { RESTORED_SINK, RESTORED_IS_RESUMED };
-enum status sinks_resume_restored(struct db *db, struct actor *actor,
-                                  struct db_rows **rows) MUST_CHECK;
+enum status sinks_resume_restored(struct db *db, struct actor *actor, struct db_rows **rows);
 
 /* The state of the outbox for one sink. */
 struct sink_backlog {
@@ -42,14 +39,13 @@ struct sink_backlog {
  * Needs an open transaction. */
 enum { BACKLOG_TOTALS, BACKLOG_FAILURES };
 enum status sinks_measure(struct db *db, const struct conf *conf, const char *tenant,
-                          struct sink_backlog *sinks, struct db_rows **backlog) MUST_CHECK;
+                          struct sink_backlog *sinks, struct db_rows **backlog);
 /* The same in a transaction of its own. */
-enum status sinks_backlog(struct db *db, const struct conf *conf,
-                          struct sink_backlog *sinks) MUST_CHECK;
+enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_backlog *sinks);
 
 /* Lists the libraries that confirm the sinks' forwards. The caller frees the rows. */
 enum { LIBRARY_SINK, LIBRARY_REPORT };
-enum status sinks_libraries(struct db *db, struct db_rows **rows) MUST_CHECK;
+enum status sinks_libraries(struct db *db, struct db_rows **rows);
 /* Finds a configured sink's library in those rows. Returns false if none is known, or if the sink
  * no longer gets forwards by HTTP. */
 bool sinks_library(const struct db_rows *rows, const struct conf_sink *sink,

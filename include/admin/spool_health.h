@@ -25,8 +25,7 @@ struct spool_health {
 /* Reads the local spool; conf may be NULL. Needs no spool_health_release. */
 void spool_health_local(const struct conf *conf, struct spool_health *health);
 /* Reads the local spool and the reported ones. spool_health_release must follow in any case. */
-enum status spool_health_load(struct db *db, const struct conf *conf,
-                              struct spool_health *health) MUST_CHECK;
+enum status spool_health_load(struct db *db, const struct conf *conf, struct spool_health *health);
 void spool_health_release(struct spool_health *health);
 
 /* Gives the n-th spool, the local one first. Returns false after the last. */

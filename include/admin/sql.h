@@ -25,15 +25,15 @@ const char *sql_expand_constant(const char *sql, const struct sql_part *extra) M
 
 /* As db_query and db_count, with the shared parts filled in. */
 enum status sql_query(struct db *db, const char *sql, const struct db_params *params,
-                      struct db_rows **rows) MUST_CHECK;
+                      struct db_rows **rows);
 enum status sql_count(struct db *db, const char *sql, const struct db_params *params,
-                      int64_t *count) MUST_CHECK;
+                      int64_t *count);
 /* The same with the extra parts of sql_expand. */
 enum status sql_query_with(struct db *db, const struct sql_part *extra, const char *sql,
-                           const struct db_params *params, struct db_rows **rows) MUST_CHECK;
+                           const struct db_params *params, struct db_rows **rows);
 enum status sql_count_with(struct db *db, const struct sql_part *extra, const char *sql,
-                           const struct db_params *params, int64_t *count) MUST_CHECK;
+                           const struct db_params *params, int64_t *count);
 /* As sql_query, but discards the rows. */
-enum status sql_execute(struct db *db, const char *sql, const struct db_params *params) MUST_CHECK;
+enum status sql_execute(struct db *db, const char *sql, const struct db_params *params);
 
 #endif

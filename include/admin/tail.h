@@ -34,9 +34,9 @@ void tail_free(struct tail *tail);
 SCOPED_POINTER(tail, tail_free);
 
 /* Records the state of the stored events, and reports them if the filter has a start time. */
-enum status tail_start(struct tail *tail) MUST_CHECK;
+enum status tail_start(struct tail *tail);
 /* Reports what has changed since the last successful call. Reconnects if necessary. */
-enum status tail_poll(struct tail *tail) MUST_CHECK;
+enum status tail_poll(struct tail *tail);
 
 /* Appends a text that identifies the event in a row. */
 void tail_event_key(const struct db_rows *rows, int row, struct buf *key);

@@ -8,8 +8,8 @@
 
 /* Uses up a ticket, which is given in hexadecimal. Of all callers with that ticket, also
  * simultaneous ones, exactly one gets *is_first. */
-enum status ticket_use(struct db *db, const char *ticket, bool *is_first) MUST_CHECK;
+enum status ticket_use(struct db *db, const char *ticket, bool *is_first);
 /* Finds out whether a ticket is used up, and changes nothing. */
-enum status ticket_find(struct db *db, const char *ticket, bool *is_used) MUST_CHECK;
+enum status ticket_find(struct db *db, const char *ticket, bool *is_used);
 
 #endif

@@ -42,8 +42,7 @@ enum timeline_form {
  * endpoints. If conf, which may be NULL, shows that the site only forwards, people get no steps of
  * the ledger. The caller frees the rows. */
 enum status timeline_load(struct db *db, const struct conf *conf, const char *event_id,
-                          const char *endpoint, enum timeline_form form,
-                          struct db_rows **rows) MUST_CHECK;
+                          const char *endpoint, enum timeline_form form, struct db_rows **rows);
 
 /* Columns of timeline_reviews. The age is in seconds; the note is "" if there is none. */
 enum {
@@ -55,20 +54,20 @@ enum {
 };
 /* Lists the event's reviews, open and resolved. The caller frees the rows. */
 enum status timeline_reviews(struct db *db, const char *event_id, const char *endpoint,
-                             struct db_rows **rows) MUST_CHECK;
+                             struct db_rows **rows);
 
 /* Sets *yes if a record that outlives receipts names the event: a review, a message, a variant or a
  * ledger entry. */
-enum status timeline_has_traces(struct db *db, const char *event_id, bool *yes) MUST_CHECK;
+enum status timeline_has_traces(struct db *db, const char *event_id, bool *yes);
 
 /* Sets *yes if a row of timeline_load waits for its handler, and not only for its forwards. */
 enum status timeline_awaits_handler(struct db *db, const struct db_rows *receipts, int row,
-                                    bool *yes) MUST_CHECK;
+                                    bool *yes);
 
 enum { TIMELINE_SUBJECT_LABEL, TIMELINE_SUBJECT_WORD };
 /* Lists the customer and the object of a row of timeline_load. The caller frees the subjects. */
 enum status timeline_subjects(struct db *db, const struct db_rows *receipts, int row,
-                              struct db_rows **subjects) MUST_CHECK;
+                              struct db_rows **subjects);
 
 struct timeline_step {
     const char *at; /* local time: 2026-12-16 19:07:51; "" for a current state */

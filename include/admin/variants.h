@@ -21,12 +21,11 @@ struct variant_filter {
 extern const struct view variants_view, variants_brief_view;
 /* Lists variants in one of those views, oldest first. The caller frees the rows. */
 enum status variants_list(struct db *db, const struct view *view,
-                          const struct variant_filter *filter, struct db_rows **rows) MUST_CHECK;
+                          const struct variant_filter *filter, struct db_rows **rows);
 
 /* Lists the conflicts and revisions in every state, newest first. The caller frees the rows. */
 extern const struct view variants_changed_view;
-enum status variants_list_changed(struct db *db, int limit, int offset,
-                                  struct db_rows **rows) MUST_CHECK;
+enum status variants_list_changed(struct db *db, int limit, int offset, struct db_rows **rows);
 
 /* Returns no row, or one with these columns. The caller frees it. */
 enum {
@@ -42,22 +41,22 @@ enum {
     VARIANT_IS_UNREADABLE,
     VARIANT_IS_OTHER_VERSION
 };
-enum status variants_get(struct db *db, int64_t id, struct db_rows **row) MUST_CHECK;
+enum status variants_get(struct db *db, int64_t id, struct db_rows **row);
 /* Stores a variant as the event given, with the forwards of endpoint (may be NULL). The event is
  * pending, unless the endpoint keeps it from handlers. *count
  * is 0 if it was already applied; *forwards is the number of forwards that were queued. */
 enum status variants_promote(struct db *db, int64_t id, const struct event *event,
                              const struct conf_endpoint *endpoint, struct actor *actor,
-                             int64_t *count, int64_t *forwards) MUST_CHECK;
+                             int64_t *count, int64_t *forwards);
 
 /* Dismisses the *count pending variants that one event has in a review. The review stays open if
  * other events have some too. */
 enum status variants_dismiss(struct db *db, int64_t review, const char *event_id,
-                             struct actor *actor, int64_t *count) MUST_CHECK;
+                             struct actor *actor, int64_t *count);
 
 /* Resolves the reviews that have no pending variant left, in the open transaction. note may be
  * NULL. */
-enum status variants_resolve_reviews(struct db *db, const char *note) MUST_CHECK;
+enum status variants_resolve_reviews(struct db *db, const char *note);
 
 /* A variant, described for people. */
 struct variant_text {

@@ -46,15 +46,15 @@ void view_add_select(struct buf *sql, const struct view_column *columns, int cou
  * workers, which take longer to start than most of these queries run, and would take CPU from
  * requests. It also prefers index scans: once a purge has left free space among old receipts,
  * PostgreSQL overestimates the cost of the index on received_at. */
-enum status view_begin(struct db *db) MUST_CHECK;
+enum status view_begin(struct db *db);
 /* The same with one snapshot for all queries. db_roll_back must follow. */
-enum status view_begin_snapshot(struct db *db) MUST_CHECK;
+enum status view_begin_snapshot(struct db *db);
 /* Runs the view's statement. The caller frees the rows. */
 enum status view_select(struct db *db, const struct view *view, const struct db_params *params,
-                        struct db_rows **rows) MUST_CHECK;
+                        struct db_rows **rows);
 /* Runs any other statement in the same way. */
 enum status view_query(struct db *db, const char *sql, const struct db_params *params,
-                       struct db_rows **rows) MUST_CHECK;
+                       struct db_rows **rows);
 /* Returns a cell for display; NULL for SQL's NULL. An age or a time is valid until the next
  * call. */
 const char *view_cell(const struct view *view, const struct db_rows *rows, int row, int column);

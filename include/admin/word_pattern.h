@@ -14,10 +14,10 @@ struct word_pattern {
 
 bool word_is_address(const char *word);
 /* word_pattern_release must follow in any case. ST_TOO_LARGE, ST_NOMEM. */
-enum status word_pattern_init(struct word_pattern *pattern, const char *word) MUST_CHECK;
+enum status word_pattern_init(struct word_pattern *pattern, const char *word);
 /* The same for any of several ids, none of which is a number. count is at least 1. */
 enum status word_pattern_init_ids(struct word_pattern *pattern, const char *const *ids,
-                                  size_t count) MUST_CHECK;
+                                  size_t count);
 void word_pattern_release(struct word_pattern *pattern);
 
 #endif

@@ -11,11 +11,10 @@
 /* Opens c->conf and c->db, loads health, calls render even after a failure, and releases all three.
  * health must be initialised. Failures are reported on stderr. Returns render's status. */
 enum status health_report(struct command *c, struct health *health, int seconds,
-                          enum status (*render)(struct command *c,
-                                                const struct health *health)) MUST_CHECK;
+                          enum status (*render)(struct command *c, const struct health *health));
 
 /* Writes out to stdout and releases it. Returns status, unless out is incomplete. */
-enum status health_report_write(struct buf *out, enum status status) MUST_CHECK;
+enum status health_report_write(struct buf *out, enum status status);
 
 /* Prints up to FINDINGS_SHOWN findings with their remedies. subject NULL: all. Returns the number
  * that match. */

@@ -18,22 +18,22 @@ struct ids {
 
 /* Reads the arguments. The argument - stands for the list on standard input: lines, a table or
  * JSON. ids_release must follow. */
-enum status ids_read(struct command *c, enum ids_kind kind, struct ids *ids) MUST_CHECK;
+enum status ids_read(struct command *c, enum ids_kind kind, struct ids *ids);
 void ids_release(struct ids *ids);
 
 /* Finds the endpoints that a list of events has named. *named is then the value SCOPES_ROWS, which
  * *rows owns, or NULL if the list has named none. */
 enum status ids_find_endpoints(const struct command *c, const struct ids *ids,
-                               struct db_rows **rows, const char **named) MUST_CHECK;
+                               struct db_rows **rows, const char **named);
 
 /* Keeps an action on messages to the sink that their rows name. With a *sink, removes the rows of
  * other sinks. Otherwise sets it to that of the rows, or reports that they differ. */
-enum status ids_choose_sink(const struct command *c, struct ids *ids, const char **sink) MUST_CHECK;
+enum status ids_choose_sink(const struct command *c, struct ids *ids, const char **sink);
 
 /* Reports that the ids name nothing that meets the requirement, or that d's notes exclude all that
  * does. Returns ST_REFUSED. */
 enum status ids_none(const struct command *c, const struct description *d, const char *noun,
-                     const char *requirement) MUST_CHECK;
+                     const char *requirement);
 
 /* Returns whether id is a forward's, webhook:EVENT:PROVIDER:ENDPOINT:to:SINK, and then copies
  * EVENT. id may be NULL. event needs room for all of id. */

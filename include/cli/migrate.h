@@ -19,7 +19,6 @@ struct migrate_options {
 
 /* Repairs the schema, applies the missing migrations, and prints what it did. Reports failures. cmd
  * is the command for the audit log. */
-enum status migrate_tables(struct db *db, const struct cmd *cmd,
-                           struct migrate_options options) MUST_CHECK;
+enum status migrate_tables(struct db *db, const struct cmd *cmd, struct migrate_options options);
 
 #endif

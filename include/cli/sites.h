@@ -74,7 +74,7 @@ struct site_list {
 
 /* Fills list, which must be zeroed, and released whatever the result. The status is that of the
  * directory, and is reported on stderr; the sites' results are in the list. */
-enum status sites_run(const struct site_plan *plan, struct site_list *list) MUST_CHECK;
+enum status sites_run(const struct site_plan *plan, struct site_list *list);
 void site_list_release(struct site_list *list);
 
 /* Return what the site's last turn wrote to stdout, which the caller may modify, and the reason
@@ -90,11 +90,10 @@ void site_progress(enum site_phase phase, int limit_ms);
 enum status sites_worst(const struct site_list *list);
 /* Prints a row for each site with its last line of output, or its error. Earlier lines precede the
  * table. Returns sites_worst. */
-enum status sites_print_table(const struct site_list *list) MUST_CHECK;
+enum status sites_print_table(const struct site_list *list);
 /* Prints {"status": STATUS, "sites": [...]}: the object that each site printed, with the members
  * site, exit_code and, after a failure, error and message. A site without a status of its own gets
  * failed. status and failed may be NULL, for no such member. Returns sites_worst. */
-enum status sites_print_json(const struct site_list *list, const char *status,
-                             const char *failed) MUST_CHECK;
+enum status sites_print_json(const struct site_list *list, const char *status, const char *failed);
 
 #endif

@@ -20,6 +20,6 @@ struct supervisor {
 
 /* Returns when all children have ended, after a stop or without restart: ST_OK, or the status of
  * the last child that failed. */
-enum status supervise(const struct supervisor *s) MUST_CHECK;
+enum status supervise(const struct supervisor *s);
 
 #endif

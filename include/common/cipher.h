@@ -13,7 +13,6 @@ enum cipher {
 enum { CIPHER_3DES_KEY = 24, CIPHER_AES128_KEY = 16 }; /* bytes */
 
 /* Pads and encrypts a text in place. ST_NOMEM, ST_INTERNAL. */
-enum status cipher_encrypt(enum cipher cipher, const unsigned char *key,
-                           struct buf *text) MUST_CHECK;
+enum status cipher_encrypt(enum cipher cipher, const unsigned char *key, struct buf *text);
 
 #endif

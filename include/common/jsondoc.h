@@ -14,8 +14,7 @@ struct jsondoc;
 
 /* fixed: as in jsontext_check; if it is filled, the document reads it instead of text. ST_JSON,
  * ST_JSON_DEPTH, ST_NOMEM, with *doc NULL. */
-enum status jsondoc_new(const char *text, size_t len, struct buf *fixed,
-                        struct jsondoc **doc) MUST_CHECK;
+enum status jsondoc_new(const char *text, size_t len, struct buf *fixed, struct jsondoc **doc);
 void jsondoc_free(struct jsondoc *doc);
 SCOPED_POINTER(jsondoc, jsondoc_free);
 
@@ -28,6 +27,6 @@ size_t jsondoc_values(const struct jsondoc *doc) MUST_CHECK;
 /* Returns the whole text as a tree, which is slow to build; NULL without memory. */
 struct json_object *jsondoc_tree(struct jsondoc *doc) MUST_CHECK;
 /* ST_NOMEM if a string or the tree could not be returned. */
-enum status jsondoc_status(const struct jsondoc *doc) MUST_CHECK;
+enum status jsondoc_status(const struct jsondoc *doc);
 
 #endif

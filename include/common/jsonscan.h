@@ -27,10 +27,9 @@ struct jsonscan_index {
 };
 
 /* fixed: as in jsontext_check. ST_JSON, ST_JSON_DEPTH, ST_NOMEM. */
-enum status jsonscan(const char *text, size_t len, struct buf *fixed,
-                     struct jsonscan_index *index) MUST_CHECK;
+enum status jsonscan(const char *text, size_t len, struct buf *fixed, struct jsonscan_index *index);
 /* Only validates. ST_JSON, ST_JSON_DEPTH. */
-enum status jsonscan_check(const char *text, size_t len) MUST_CHECK;
+enum status jsonscan_check(const char *text, size_t len);
 
 /* Both count from 1; the column counts characters. */
 struct jsonscan_position {

@@ -19,7 +19,7 @@
 /* Checks len bytes. If something had to be replaced, fixed gets the whole text with the
  * replacements, in the same length; otherwise fixed stays empty. It may be NULL. ST_JSON: a bad
  * token, invalid UTF-8, or a NUL. ST_NOMEM. */
-enum status jsontext_check(const char *text, size_t len, struct buf *fixed) MUST_CHECK;
+enum status jsontext_check(const char *text, size_t len, struct buf *fixed);
 
 /* Returns the text after its leading white space. */
 const char *jsontext_begin(const char *text) MUST_CHECK;

@@ -42,13 +42,13 @@ struct keyfile {
 
 /* Reads a text, which pem_from_file makes of a file. ST_OK: there is at least one block. ST_CONF:
  * there is none, or the text is unusable as a whole. ST_NOMEM. Release *out in every case. */
-enum status keyfile_read(const char *text, enum keyfile_want want, struct keyfile *out) MUST_CHECK;
+enum status keyfile_read(const char *text, enum keyfile_want want, struct keyfile *out);
 void keyfile_release(struct keyfile *file);
 
 /* Ignores the blocks for which check returns a problem. ST_CONF: none remains. */
 enum status keyfile_filter(struct keyfile *file,
                            const char *(*check)(const struct buf *der, const void *self),
-                           const void *self) MUST_CHECK;
+                           const void *self);
 
 /* Writes the problem, or "", with the number of its block and how many more were ignored. */
 void keyfile_explain(const struct keyfile *file, char out[KEYFILE_ERROR_MAX]);

@@ -25,7 +25,7 @@ bool pubkey_good(enum algorithm algorithm, const unsigned char *key, size_t len)
  * ST_SIG_FORGED: the signature does not match. ST_INTERNAL, ST_NOMEM: the check failed. */
 enum status pubkey_verify(enum algorithm algorithm, enum digest_hash hash, const unsigned char *key,
                           size_t key_len, const struct digest_part *parts, size_t count,
-                          const unsigned char *signature, size_t len) MUST_CHECK;
+                          const unsigned char *signature, size_t len);
 
 /* Returns NULL, or why a key, as for pubkey_good, does not fit the algorithm: a constant that can
  * follow "the file". A JWT needs RSA with 2048 to 8192 bits, or the curve P-256 (RFC 7518). */
@@ -35,7 +35,7 @@ const char *pubkey_problem(enum algorithm algorithm, bool jwt, const void *key,
  * that has a pubkey_problem matches no signature. */
 enum status pubkey_verify_jwt(enum algorithm algorithm, const unsigned char *key, size_t key_len,
                               const struct digest_part *text, const unsigned char *signature,
-                              size_t len) MUST_CHECK;
+                              size_t len);
 /* Appends a public key in DER, made of big-endian numbers: n and e for RSA, x and y on P-256 for
  * ECDSA. Appends nothing if they are no key. */
 void pubkey_from_numbers(enum algorithm algorithm, const struct buf *a, const struct buf *b,

@@ -20,7 +20,7 @@ struct secrets {
 
 /* Adds a copy of the text. ST_CONF: the text is empty, or there are SECRETS_MAX already.
  * ST_NOMEM. */
-enum status secrets_add(struct secrets *s, const char *text, size_t len) MUST_CHECK;
+enum status secrets_add(struct secrets *s, const char *text, size_t len);
 void secrets_release(struct secrets *s);
 
 #endif

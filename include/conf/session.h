@@ -11,7 +11,6 @@ struct db *conf_session(const struct conf *conf, const char *url) MUST_CHECK;
 
 /* Logs in with a new session, which may be NULL, before a running program switches to it. source
  * names the configuration in error. The caller sets the deadline. */
-enum status conf_try_login(struct db *db, const char *source,
-                           char error[CONF_ERROR_MAX]) MUST_CHECK;
+enum status conf_try_login(struct db *db, const char *source, char error[CONF_ERROR_MAX]);
 
 #endif

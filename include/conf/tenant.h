@@ -32,11 +32,9 @@ void tenant_expand(const char *text, const char *tenant, struct buf *out);
 /* Opens a tenant of a usable section and reads its secrets. ST_PATH: the name is invalid or has no
  * secret file. ST_NOMEM. After ST_OK the caller checks endpoint.wrong, and frees *out with
  * tenant_free. */
-enum status tenant_open(const struct conf_endpoint *section, const char *name,
-                        struct tenant **out) MUST_CHECK;
+enum status tenant_open(const struct conf_endpoint *section, const char *name, struct tenant **out);
 /* Like tenant_open, for the tenant in a path that conf_route matched to the section. */
-enum status tenant_at(const struct conf_endpoint *section, const char *path,
-                      struct tenant **out) MUST_CHECK;
+enum status tenant_at(const struct conf_endpoint *section, const char *path, struct tenant **out);
 void tenant_free(struct tenant *tenant);
 SCOPED_POINTER(tenant, tenant_free);
 

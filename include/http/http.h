@@ -62,12 +62,12 @@ const char *http_header(const struct http_request *request, const char *name);
 
 /* Gives the declared length of the body, or HTTP_LENGTH_UNKNOWN when the stream's end bounds the
  * body. ST_LENGTH, ST_LENGTH_MISSING. Reads nothing. */
-enum status http_length(const struct http_request *request, uint64_t *length) MUST_CHECK;
+enum status http_length(const struct http_request *request, uint64_t *length);
 
 /* Reads the whole body: exactly length bytes, or to the stream's end; at most max.
  * ST_BODY_SHORT, ST_BODY_LONG, ST_BODY_SLOW, ST_TOO_LARGE, ST_NOMEM. */
 enum status http_body(const struct http_request *request, uint64_t length, size_t max,
-                      struct buf *body) MUST_CHECK;
+                      struct buf *body);
 
 /* How sure it is that a body which http_body has read ends where its sender ended it. */
 enum http_end {

@@ -10,7 +10,7 @@
 #define OWN_RESPONSE_MARK_DUPLICATE OWN_RESPONSE_MARK "=duplicate"
 
 /* Returns the error if the body is, byte for byte, one of the responder's errors; else ST_OK. */
-enum status own_response_error(const struct web_response *response) MUST_CHECK;
+enum status own_response_error(const struct web_response *response);
 
 /* Returns Hookonce-Outcome, or else the mark with what follows it. NULL: there is neither. */
 const char *own_response_outcome(const struct web_response *response) MUST_CHECK;

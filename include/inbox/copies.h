@@ -13,7 +13,7 @@
 #include "inbox/digest_claim.h"
 
 /* Adds the member to the context of a request that may have copies. ST_NOMEM. */
-enum status copies_note(struct request *r) MUST_CHECK;
+enum status copies_note(struct request *r);
 bool copies_are_noted(const struct request *r) MUST_CHECK;
 
 /* Gives such a request the key of its first copy, unless receipt_keys_choose has found another. */
@@ -21,6 +21,6 @@ extern const struct digest_kind copies_digest;
 
 /* If a copy has arrived under id, replaces id with the key that it took. */
 enum status copies_find_key(struct db *db, const struct db_limits *limits, const char *endpoint,
-                            char *id, size_t room) MUST_CHECK;
+                            char *id, size_t room);
 
 #endif

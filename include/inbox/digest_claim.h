@@ -26,6 +26,6 @@ struct digest_kind {
 /* Claims the digests of up to DB_BATCH_MAX requests, and returns the first failure. Repeating that
  * gives the same result. statement_ms: as in struct db_limits. */
 enum status digests_claim(struct db *db, int statement_ms, const struct digest_kind *kind,
-                          struct request *const *requests, int count) MUST_CHECK;
+                          struct request *const *requests, int count);
 
 #endif

@@ -18,6 +18,6 @@ void forward_filter_digests(const struct conf_sink *sink, struct buf *out);
 /* Creates the missing forwards of a stored receipt, as db_query runs a statement, and counts them.
  * Filters apply; a purged or erased receipt gets none. */
 enum status forward_create(struct db *db, const struct conf_endpoint *endpoint,
-                           const char *event_id, int64_t *count) MUST_CHECK;
+                           const char *event_id, int64_t *count);
 
 #endif

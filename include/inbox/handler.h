@@ -43,7 +43,7 @@ bool handler_keeps_invoices(const struct handler *handler);
 
 /* Adds the handler's parameters. ST_PARK with *park filled, ST_NOMEM. */
 enum status handler_bind(const struct handler *handler, const struct event *event,
-                         struct db_params *params, struct park *park) MUST_CHECK;
+                         struct db_params *params, struct park *park);
 
 /* Fills park with "FIELD WHY". Always returns ST_PARK. */
 static inline enum status handler_park(struct park *park, const char *field, const char *why)

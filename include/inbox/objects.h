@@ -17,7 +17,7 @@
 /* Returns whether an endpoint's events get these notes. */
 bool objects_are_noted(const struct conf_endpoint *endpoint) MUST_CHECK;
 /* Adds the notes to a request that has been split into its events. ST_NOMEM. */
-enum status objects_note(struct request *r) MUST_CHECK;
+enum status objects_note(struct request *r);
 /* Returns whether two single events are about the same noted object. The key of the later one then
  * depends on the earlier one's receipt. */
 bool objects_are_same(const struct request *a, const struct request *b) MUST_CHECK;

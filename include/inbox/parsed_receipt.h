@@ -13,10 +13,10 @@
 
 /* For a request that is past the limits, adds the ids of those receipts to the context: for a list,
  * those of its first and last events. ST_NOMEM. */
-enum status parsed_receipt_describe(struct request *r) MUST_CHECK;
+enum status parsed_receipt_describe(struct request *r);
 
 /* Replaces the request's key if it has no receipt, and all the described ones exist. Statuses as in
  * db_transaction. */
-enum status parsed_receipt_find(struct db *db, struct request *r) MUST_CHECK;
+enum status parsed_receipt_find(struct db *db, struct request *r);
 
 #endif

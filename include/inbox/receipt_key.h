@@ -10,7 +10,7 @@
 
 /* Fills the keys of up to DB_BATCH_MAX requests, usually with one statement or none. */
 enum status receipt_keys_choose(struct db *db, int statement_ms, struct request *const *requests,
-                                int count) MUST_CHECK;
+                                int count);
 /* Gives the request's i-th event its chosen key, if it has one. */
 void receipt_key_apply(const struct request *r, int i, struct event *event);
 
@@ -37,6 +37,6 @@ struct missed_event {
  * a later one. If there is none, writes the key that the next request will get. key may be
  * missed->id, and is unchanged after a failure. */
 enum status recurring_key(struct db *db, const struct db_limits *limits,
-                          const struct missed_event *missed, char *key, size_t room) MUST_CHECK;
+                          const struct missed_event *missed, char *key, size_t room);
 
 #endif

@@ -13,6 +13,6 @@
  * receipt as processed. Stores no event if a later request has already fetched the object. */
 enum status refetch_store(struct db *db, const struct db_limits *limits,
                           const struct conf_endpoint *endpoint, const char *parked_id,
-                          const struct event *fetched) MUST_CHECK;
+                          const struct event *fetched);
 
 #endif

@@ -83,29 +83,29 @@ void request_release(struct request *r);
 
 /* Does what the provider's protocol requires after verification (protocol.h). ST_PROVIDER_API,
  * ST_SIG_CLAIM, ST_NOMEM. */
-enum status request_follow_up(struct request *r) MUST_CHECK;
+enum status request_follow_up(struct request *r);
 
 /* Fills r->elements if the endpoint takes each element of a list as an event. Without "each", that
  * is so for several elements that were verified by themselves: each event is the body with one of
  * them. ST_NOMEM. */
-enum status request_split(struct request *r) MUST_CHECK;
+enum status request_split(struct request *r);
 
 /* Adds "test", "builtin_handlers", "unreadable", "original" and "filters" to the request context,
  * where they apply. ST_NOMEM. */
-enum status request_annotate(struct request *r) MUST_CHECK;
+enum status request_annotate(struct request *r);
 
 /* Adds something about the i-th event of a request to out. */
 typedef void event_writer(const struct request *r, int i, const struct event *event, void *out);
 /* Calls add for the event, or for each element. ST_NOMEM. The caller checks out for a failure. */
-enum status request_describe(const struct request *r, event_writer *add, void *out) MUST_CHECK;
+enum status request_describe(const struct request *r, event_writer *add, void *out);
 
 /* Returns the key that was chosen for the i-th event, or else its id. */
 const char *request_key(const struct request *r, int i, const struct event *event);
 void request_forget_keys(struct request *r);
 /* Gives the i-th event a copy of the key. ST_NOMEM. */
-enum status request_set_key(struct request *r, int i, const char *key) MUST_CHECK;
+enum status request_set_key(struct request *r, int i, const char *key);
 /* Gives a single event the key that a query has returned, if any. ST_NOMEM. */
-enum status request_take_key(struct request *r, const struct db_rows *rows) MUST_CHECK;
+enum status request_take_key(struct request *r, const struct db_rows *rows);
 
 /* Returns the request context as a parent for further members. Check r->context for a failure. */
 struct jsonbuild request_open_context(struct request *r);
@@ -113,13 +113,13 @@ bool request_has_in_context(const struct request *r, const char *member) MUST_CH
 
 /* For an event that is stored late: notes when it arrived, or would have, in microseconds since
  * 1970 by the database's clock. Its forwards are ordered by that time. ST_NOMEM. */
-enum status request_note_arrival(struct request *r, int64_t arrived_us) MUST_CHECK;
+enum status request_note_arrival(struct request *r, int64_t arrived_us);
 /* Notes that reconcile has fetched the event. arrived_us: when it would have arrived; 0: unknown.
  */
-enum status request_note_recovery(struct request *r, int64_t arrived_us) MUST_CHECK;
+enum status request_note_recovery(struct request *r, int64_t arrived_us);
 
 /* Describes the receipt, which points into the request, without its handler. ST_NOMEM. */
-enum status request_receipt(struct request *r, struct receipt *receipt) MUST_CHECK;
+enum status request_receipt(struct request *r, struct receipt *receipt);
 
 /* Adds the result of a stored request to a log line. */
 void request_log_outcome(struct log_line *line, const struct request *r);

@@ -24,11 +24,11 @@ bool store_needs_lookup(const struct request *r, const struct event *event) MUST
 /* Checks the signatures that may be used once, and chooses the keys, for up to DB_BATCH_MAX
  * requests. This can be repeated. statement_ms: as in struct db_limits. */
 enum status store_look_up(struct db *db, int statement_ms, struct request *const *requests,
-                          int count) MUST_CHECK;
+                          int count);
 
 /* Commits the request, and repeats the whole transaction when that may help: twice at most, or
  * until the deadline where the provider never repeats a request. After a failure,
  * r->result.awaits_retry says whether the event was kept nevertheless. */
-enum status store(struct db *db, struct store_state *state, struct request *r) MUST_CHECK;
+enum status store(struct db *db, struct store_state *state, struct request *r);
 
 #endif

@@ -9,10 +9,10 @@
 
 /* Adds that member, unless the usual key finds the receipt or the release rejected
  * the body. ST_NOMEM, ST_INTERNAL. */
-enum status text_receipt_describe(struct request *r) MUST_CHECK;
+enum status text_receipt_describe(struct request *r);
 /* Returns whether the request context has the member. */
 bool text_receipt_may_exist(const struct request *r) MUST_CHECK;
 /* Sets *counted if there is such a receipt. The request is then committed as its duplicate. */
-enum status text_receipt_count(struct db *db, struct request *r, bool *counted) MUST_CHECK;
+enum status text_receipt_count(struct db *db, struct request *r, bool *counted);
 
 #endif

@@ -18,7 +18,7 @@ struct secrets forward_key_secrets(const struct conf_sink *sink,
 /* Appends the line of Hookonce-Signature, unless there is no secret. rollback: also appends the
  * Hookonce-Trial that makes the application roll back. ST_NOMEM, ST_INTERNAL. */
 enum status forward_key_sign(const char *key, const struct secrets *secrets, bool rollback,
-                             struct digest_part body, struct buf *lines) MUST_CHECK;
+                             struct digest_part body, struct buf *lines);
 
 enum forward_echo {
     ECHO_NONE,

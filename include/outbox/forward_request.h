@@ -21,11 +21,11 @@
  * fails like resign. */
 enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
                             const char *event_id, const struct conf_sink *sink,
-                            struct signed_request *out) MUST_CHECK;
+                            struct signed_request *out);
 
 /* Builds the request of an event that comes from elsewhere than the inbox. Fails like resign. */
 enum status forward_repeat(const struct conf_endpoint *endpoint, const struct stored_event *event,
-                           const struct conf_sink *sink, struct signed_request *out) MUST_CHECK;
+                           const struct conf_sink *sink, struct signed_request *out);
 
 struct forward_identity {
     char key[FORWARD_KEY_LEN + 1]; /* the Hookonce-Key that a dispatcher sends, or would send */
@@ -36,6 +36,6 @@ struct forward_identity {
 /* Identifies the forward of a receipt to a sink. ST_REFUSED: there is no such receipt. */
 enum status forward_identify(struct db *db, const struct conf_endpoint *endpoint,
                              const char *event_id, const struct conf_sink *sink,
-                             struct forward_identity *out) MUST_CHECK;
+                             struct forward_identity *out);
 
 #endif

@@ -38,15 +38,15 @@ const char *restore_sinks(const struct conf *conf, char list[RESTORE_SINKS_MAX])
 /* Advances both sequences. For a backup, it also gives a review for the missing period to each
  * endpoint that is listed or has a receipt. */
 enum status restore_adopt(struct db *db, enum restore_kind kind, const char *endpoints,
-                          struct restore_result *result) MUST_CHECK;
+                          struct restore_result *result);
 /* Does that only if this database is a copy of the one that last used the sequences. A file system
  * snapshot or a rebuilt database does not look like one. Does nothing without privileges on
  * hookonce_origin. */
 enum status restore_detect(struct db *db, enum restore_kind kind, const char *endpoints,
-                           struct restore_result *result) MUST_CHECK;
+                           struct restore_result *result);
 
 /* Queues the unsent messages that are in no queue, as after a trigger was disabled, and counts
  * them. Reads the whole backlog. Does nothing without a dispatcher's privileges. */
-enum status restore_queues(struct db *db, int64_t *count) MUST_CHECK;
+enum status restore_queues(struct db *db, int64_t *count);
 
 #endif

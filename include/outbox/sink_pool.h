@@ -85,7 +85,7 @@ SCOPED_POINTER(sink_pool, sink_pool_free);
 /* Starts an attempt. tag is not NULL and unique in the pool; sink must outlive the attempt.
  * ST_NOMEM: nothing was started. Any other failure is a result of sink_pool_wait. */
 enum status sink_pool_start(struct sink_pool *pool, const struct conf_sink *sink,
-                            const struct sink_message *message, void *tag) MUST_CHECK;
+                            const struct sink_message *message, void *tag);
 
 /* Advances all attempts until one has ended, for at most timeout_ms (0: does not block). Returns
  * its tag and fills result; NULL: none has ended. Call again with 0 to collect a batch. Returns at

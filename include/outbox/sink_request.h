@@ -15,7 +15,7 @@ struct sink_request {
 
 /* Fails like scheme_sign. Release the request after a failure too. */
 enum status sink_request_init(struct sink_request *request, const struct conf_sink *sink,
-                              const struct sink_message *message) MUST_CHECK;
+                              const struct sink_message *message);
 void sink_request_release(struct sink_request *request);
 
 #endif

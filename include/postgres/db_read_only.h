@@ -17,8 +17,8 @@ void db_serve_one_request(struct db *db);
 
 /* Finds out whether such a write would fail, which it also does on a standby. No transaction may be
  * open. *read_only is false after a failure. */
-enum status db_is_read_only(struct db *db, bool *read_only) MUST_CHECK;
+enum status db_is_read_only(struct db *db, bool *read_only);
 /* The same, but a read-only database is the failure ST_DB_DOWN. The session stays open. */
-enum status db_require_writable(struct db *db) MUST_CHECK;
+enum status db_require_writable(struct db *db);
 
 #endif

@@ -38,7 +38,7 @@ struct queue_progress {
 /* Runs the query of a look. Its first two columns are due, and the milliseconds until next_due or
  * null. The caller frees *rows, which may have further columns. */
 enum status queue_look_query(struct db *db, const char *sql, const struct db_params *params,
-                             struct queue_outlook *outlook, struct db_rows **rows) MUST_CHECK;
+                             struct queue_outlook *outlook, struct db_rows **rows);
 
 /* The functions for one kind of queue. On each call the session is ready and its deadline set. */
 struct queue_kind {
@@ -111,7 +111,7 @@ struct queue {
 
 /* Works until nothing is due, the time is up, a stop is asked for, or the database fails. Unless
  * next_due is NULL, it gets the value of the last look. */
-enum status queue_drain(const struct queue *q, int64_t *next_due) MUST_CHECK;
+enum status queue_drain(const struct queue *q, int64_t *next_due);
 
 /* Records that the process no longer works the queue, if there is a session. queue_run does so
  * itself. */
@@ -121,10 +121,10 @@ void queue_note_healthz(struct db *db);
 /* Moves the heartbeats of a restored database to the present. They are as old as the backup, so
  * until the next ones the health check would report that every service and cron job has stopped.
  * One that does not return is still reported. Does nothing without the privileges. */
-enum status queue_renew_heartbeats(struct db *db) MUST_CHECK;
+enum status queue_renew_heartbeats(struct db *db);
 
 /* Works until a stop is asked for or until_ms. With drain also ends when nothing is due, or with
  * the first failure, which is returned. Without drain waits for an unavailable database. */
-enum status queue_run(const struct queue *q) MUST_CHECK;
+enum status queue_run(const struct queue *q);
 
 #endif

@@ -14,8 +14,7 @@
  * overrides them. ST_SIG_FORGED: the URL is not the provider's. ST_CERTIFICATE: the certificate
  * could not be fetched or is invalid; the log says why. */
 enum status certificate_get(const struct scheme_policy *policy, const char *const *hosts,
-                            const struct http_request *request, const char *url,
-                            struct buf *der) MUST_CHECK;
+                            const struct http_request *request, const char *url, struct buf *der);
 /* Returns the path of a URL on a host such as "https://api.example"; NULL on any other host. */
 const char *certificate_url_path(const char *url, const char *host) MUST_CHECK;
 

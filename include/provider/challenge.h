@@ -25,6 +25,6 @@ bool challenge_signed(const struct scheme *scheme, const struct http_request *re
  * challenge. ST_SIG_FORGED: the request lacks the endpoint's verify_token, or has a wrong one. */
 enum status challenge_response(const struct scheme_policy *policy,
                                const struct http_request *request, struct jsondoc *json,
-                               struct http_reply *reply) MUST_CHECK;
+                               struct http_reply *reply);
 
 #endif

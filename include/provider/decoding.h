@@ -16,6 +16,6 @@ bool decoding_valid(const char *rules) MUST_CHECK;
  * result is valid too, and jsonb can hold it. If a token is not valid, it becomes null, and
  * *problem is set to a static text. ST_NOMEM; statuses of verified_nested that ask for a retry. */
 enum status decoding_apply(const struct verified *verified, const char *json, struct buf *out,
-                           const char **problem) MUST_CHECK;
+                           const char **problem);
 
 #endif

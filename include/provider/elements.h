@@ -50,10 +50,10 @@ bool elements_have_own_ids(const struct scheme *scheme) MUST_CHECK;
 /* Calls check for each element. Returns ST_OK if one passed, and sets facts to the first such
  * element's, with the counts. Otherwise, or if more than ELEMENTS_REJECTED_MAX failed, returns the
  * status of the first that failed. elements_kept_release must follow. */
-enum status
-elements_verify(const struct elements *list,
-                enum status (*check)(void *self, const char *element, struct scheme_facts *facts),
-                void *self, struct scheme_facts *facts, struct elements_kept *kept) MUST_CHECK;
+enum status elements_verify(const struct elements *list,
+                            enum status (*check)(void *self, const char *element,
+                                                 struct scheme_facts *facts),
+                            void *self, struct scheme_facts *facts, struct elements_kept *kept);
 /* Legal on a zeroed struct. */
 void elements_kept_release(struct elements_kept *kept);
 

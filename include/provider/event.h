@@ -55,26 +55,25 @@ struct event {
 /* Parses the event in a verified body. Zeroes the event first; call event_release afterwards,
  * whatever the status. ST_NOMEM. Only if the id or type needs a member of the body: ST_JSON,
  * ST_JSON_DEPTH, ST_FORM; for Stripe also ST_JSON_OBJECT and ST_EVENT_ID. */
-enum status event_parse(const struct verified *verified, struct event *event) MUST_CHECK;
+enum status event_parse(const struct verified *verified, struct event *event);
 /* Parses a body as release 1.2.0 did, for which JSON with a byte order mark was text. The event is
  * in whole, or with "each" in element. Release both. Statuses as in event_parse. */
 enum status event_parse_as_text(const struct verified *verified, struct event *whole,
-                                struct event *element) MUST_CHECK;
+                                struct event *element);
 /* Replaces a parsed event with the one in another JSON text, which is copied. Statuses as in
  * event_parse. */
-enum status event_replace(const struct verified *verified, const char *json,
-                          struct event *event) MUST_CHECK;
+enum status event_replace(const struct verified *verified, const char *json, struct event *event);
 /* Restores the event of a receipt, which was verified before it was stored. scheme: the provider's,
  * NULL for an unknown provider. The texts are the caller's and must outlive the event. ST_JSON when
  * the payload is neither an object nor a list, ST_NOMEM. */
 enum status event_restore(const struct scheme *scheme, const char *id, const char *type,
-                          const char *payload, struct event *event) MUST_CHECK;
+                          const char *payload, struct event *event);
 void event_release(struct event *event);
 
 /* If the event has too many values, marks it as unreadable, and prepares a payload that has its
  * JSON as one string. Its id and type stay. Parsing does this, but event_restore does not.
  * ST_NOMEM. */
-enum status event_limit(struct event *event) MUST_CHECK;
+enum status event_limit(struct event *event);
 /* Returns the JSON to send to PostgreSQL, which is text unless that has too many values. */
 const char *event_payload(const struct event *event) MUST_CHECK;
 

@@ -26,6 +26,6 @@ void event_list_begin(const struct verified *verified, const struct event *whole
 /* Moves past the next element without reading it. */
 void event_list_skip(struct event_list *list);
 /* Reads the next element; next must not be NULL. ST_NOMEM. Release as in event_parse. */
-enum status event_list_next(struct event_list *list, struct event *event) MUST_CHECK;
+enum status event_list_next(struct event_list *list, struct event *event);
 
 #endif

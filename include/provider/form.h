@@ -38,7 +38,7 @@ struct form {
 
 /* Parses a text; form_release must follow in any case. ST_FORM: more than FORM_FIELDS_MAX fields.
  * ST_NOMEM. */
-enum status form_parse(const char *text, size_t len, struct form *form) MUST_CHECK;
+enum status form_parse(const char *text, size_t len, struct form *form);
 void form_release(struct form *form);
 
 /* Appends a text, percent-encoded. */

@@ -45,7 +45,7 @@ bool id_without_recipient(const struct scheme *scheme, const char *payload,
  * Both must have been printed by PostgreSQL, so that their members are in the same order.
  * ST_NOMEM. */
 enum status id_same_event(const struct scheme *scheme, const char *type, const char *payload,
-                          const char *stored, bool *same) MUST_CHECK;
+                          const char *stored, bool *same);
 /* Appends the id that the rule "content" gives a whole body's payload. */
 void id_digest_content(const struct scheme *scheme, const char *payload, struct buf *out);
 /* Appends the id of a whole body's payload if the rule for its type is "content", and otherwise
@@ -62,6 +62,6 @@ enum id_match { ID_SAME, ID_DIFFERENT, ID_AMBIGUOUS };
 /* Decides whether a payload is the event of a purged receipt that is stored under its previous id.
  * other_digest: the receipt has a payload digest, and it differs from this payload's. ST_NOMEM. */
 enum status id_match_purged(const struct scheme *scheme, const char *type, const char *payload,
-                            bool other_digest, enum id_match *match) MUST_CHECK;
+                            bool other_digest, enum id_match *match);
 
 #endif

@@ -32,12 +32,12 @@ const char *jwt_algorithm_name(enum algorithm algorithm);
  * ST_SIG_MALFORMED, or ST_SIG_FORGED if its alg is another one: *why is then a constant sentence.
  * ST_NOMEM. */
 enum status jwt_parse(const char *text, size_t len, enum algorithm algorithm, struct jwt *jwt,
-                      const char **why) MUST_CHECK;
+                      const char **why);
 void jwt_release(struct jwt *jwt);
 
 /* Checks the signature. key: the bytes of an HMAC's key, or else a public key or a certificate in
  * DER. ST_SIG_FORGED, also for a key that fails pubkey_fits_jwt. ST_INTERNAL, ST_NOMEM. */
-enum status jwt_verify(const struct jwt *jwt, const unsigned char *key, size_t len) MUST_CHECK;
+enum status jwt_verify(const struct jwt *jwt, const unsigned char *key, size_t len);
 
 /* Returns the JSON value of the claim with that name or, failing that, at that path (jsonpath.h);
  * NULL if it is missing or null. */
@@ -46,6 +46,6 @@ const char *jwt_claim(const struct jwt *jwt, const char *name) MUST_CHECK;
 /* Appends a token that is signed with HS256. header and claims are JSON objects; header may be
  * NULL. ST_INTERNAL, ST_NOMEM. */
 enum status jwt_write(const char *header, const char *claims, const unsigned char *key, size_t len,
-                      struct buf *out) MUST_CHECK;
+                      struct buf *out);
 
 #endif

@@ -19,12 +19,11 @@ struct keyset_report {
 };
 
 /* Examines all keys. ST_CONF: none is usable with the algorithm. ST_NOMEM. */
-enum status keyset_check(const char *text, enum algorithm algorithm,
-                         struct keyset_report *report) MUST_CHECK;
+enum status keyset_check(const char *text, enum algorithm algorithm, struct keyset_report *report);
 
 /* Checks a token's signature with the keys that its kid allows: a key without an id may have signed
  * any token, and any key a token without one. *listed: the text has a key with the token's kid.
  * Statuses as for jwt_verify. */
-enum status keyset_verify(const char *text, const struct jwt *jwt, bool *listed) MUST_CHECK;
+enum status keyset_verify(const char *text, const struct jwt *jwt, bool *listed);
 
 #endif

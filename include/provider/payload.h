@@ -61,17 +61,17 @@ struct payload {
 /* Reads a body; a scalar becomes {"value": scalar}. ST_JSON, ST_JSON_DEPTH, ST_FORM, ST_NOMEM.
  * payload_release must follow, whatever the status. */
 enum status payload_read(const struct verified *verified, enum payload_mark mark,
-                         struct payload *p) MUST_CHECK;
+                         struct payload *p);
 /* Returns whether payload_read, which returned status, found neither a JSON object or array nor a
  * form. */
 bool payload_is_unstructured(const struct payload *p, enum status status) MUST_CHECK;
 /* Replaces such a payload with one that holds the body as data (data.h). ST_NOMEM, ST_INTERNAL. */
-enum status payload_read_data(const struct verified *verified, struct payload *p) MUST_CHECK;
+enum status payload_read_data(const struct verified *verified, struct payload *p);
 /* Reads a value inside whole->exact as a payload of its own. ST_NOMEM. Release as above. */
 enum status payload_element(const struct verified *verified, const struct payload *whole,
-                            const char *value, struct payload *p) MUST_CHECK;
+                            const char *value, struct payload *p);
 /* Reads a text as it was stored. ST_JSON, ST_JSON_DEPTH, ST_NOMEM. Release as above. */
-enum status payload_restore(const char *text, struct payload *p) MUST_CHECK;
+enum status payload_restore(const char *text, struct payload *p);
 void payload_release(struct payload *p);
 
 #endif

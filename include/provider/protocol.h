@@ -20,14 +20,14 @@ struct protocol_request {
 
 /* Replaces the event with one that contains the fetched object, or parks it. ST_PROVIDER_API:
  * Mollie must retry. ST_NOMEM. */
-enum status mollie_fetch(const struct protocol_request *r) MUST_CHECK;
+enum status mollie_fetch(const struct protocol_request *r);
 
 /* Returns NULL, or why a configured secret is not a topic. */
 const char *sns_check_topic(const char *secret, size_t len) MUST_CHECK;
 /* Verifies a message; statuses as for scheme_verify. json: the body, checked by jsonscan_check.
  * *position: of its topic among the secrets, from 1. */
 enum status sns_verify(const struct scheme_policy *policy, const struct http_request *request,
-                       const char *json, int *position) MUST_CHECK;
+                       const char *json, int *position);
 /* Confirms a SubscriptionConfirmation, or parks it. Ignores other events. */
 void sns_confirm(const struct protocol_request *r);
 
@@ -39,7 +39,6 @@ const char *cloudevents_media_type(const char *json);
 bool google_play_type(const char *json, struct buf *out) MUST_CHECK;
 /* Checks the notification's app, and parks a message that names none. ST_SIG_CLAIM, with the reason
  * in facts: it is for another app. ST_NOMEM. */
-enum status google_play_check(const struct protocol_request *r,
-                              struct scheme_facts *facts) MUST_CHECK;
+enum status google_play_check(const struct protocol_request *r, struct scheme_facts *facts);
 
 #endif

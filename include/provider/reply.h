@@ -10,6 +10,6 @@ bool reply_is_field(const char *text) MUST_CHECK;
 
 /* Replaces the fields in reply->text with the event's strings or numbers. Any other value, or one
  * that is too long, becomes empty. reply->body may hold reply->header. ST_NOMEM. */
-enum status reply_fill(const struct event *event, struct http_reply *reply) MUST_CHECK;
+enum status reply_fill(const struct event *event, struct http_reply *reply);
 
 #endif

@@ -38,6 +38,6 @@ void request_context_add_credentials(const char *selection, const char *headers,
  * releases both buffers in any case. */
 enum status request_context(const struct scheme_policy *policy, const char *selection,
                             const struct http_request *request, bool is_data, struct buf *out,
-                            struct jsonbuild *root, struct buf *header_names) MUST_CHECK;
+                            struct jsonbuild *root, struct buf *header_names);
 
 #endif

@@ -20,6 +20,6 @@ struct summary_rules {
 
 /* ST_NOMEM. */
 enum status request_summarize(const struct summary_rules *rules, const struct http_request *request,
-                              struct request_summary *summary) MUST_CHECK;
+                              struct request_summary *summary);
 
 #endif

@@ -35,7 +35,7 @@ struct signed_request {
 /* signed_request_release must follow in any case. ST_NOMEM,
  * ST_INTERNAL; ST_JSON, ST_FORM and the like if the event does not fit the policy. */
 enum status resign(const struct scheme_policy *policy, const struct stored_event *event,
-                   const struct resign_target *target, struct signed_request *out) MUST_CHECK;
+                   const struct resign_target *target, struct signed_request *out);
 void signed_request_release(struct signed_request *request);
 
 /* Returns whether requests get a signature that is valid however late they are sent. Otherwise they
@@ -51,6 +51,6 @@ const char *resign_obstacle(const struct scheme_policy *policy) MUST_CHECK;
 /* After scheme_sign: appends the companion signatures that the provider always sends, such as
  * GitHub's SHA-1. Parameters and errors as in scheme_sign. */
 enum status resign_usual_companions(const struct scheme_signing *signing, struct buf *url,
-                                    struct buf *lines) MUST_CHECK;
+                                    struct buf *lines);
 
 #endif

@@ -47,8 +47,7 @@ struct scheme_signing {
 /* Appends the header lines ("Stripe-Signature: t=…,v1=…"), each ended by a line feed. url is the
  * URL to call. If the scheme expects the body's digest, the signature or the secret in the URL, it
  * is added there. ST_FORM, ST_NOMEM, ST_INTERNAL. */
-enum status scheme_sign(const struct scheme_signing *s, struct buf *url,
-                        struct buf *lines) MUST_CHECK;
+enum status scheme_sign(const struct scheme_signing *s, struct buf *url, struct buf *lines);
 
 /* Appends the first secret as a provider sends it, after a prefix such as Bearer. */
 void scheme_token(const struct scheme_signing *s, struct buf *out);
@@ -65,7 +64,7 @@ bool scheme_can_sign_body(const struct scheme_policy *policy) MUST_CHECK;
  * stamp. The body is parsed unless places is set. ST_SIG_MALFORMED, perhaps with the reason in
  * detail: the body does not fit. ST_JSON, ST_FORM, ST_NOMEM, ST_INTERNAL. */
 enum status scheme_sign_body(const struct scheme_signing *s, struct buf *signature,
-                             char detail[SCHEME_DETAIL_MAX]) MUST_CHECK;
+                             char detail[SCHEME_DETAIL_MAX]);
 
 /* Returns whether hookonce can sign a test event in either way. */
 bool scheme_can_test(const struct scheme_policy *policy) MUST_CHECK;

@@ -12,7 +12,7 @@
 
 /* Appends the header line. ST_NOMEM, ST_INTERNAL. */
 enum status test_mark_write(const struct scheme_policy *policy, const void *body, size_t len,
-                            struct buf *lines) MUST_CHECK;
+                            struct buf *lines);
 
 bool test_mark_valid(const struct scheme_policy *policy, const struct http_request *request,
                      const struct buf *body) MUST_CHECK;

@@ -18,10 +18,10 @@ enum syntax whole_syntax(const char *type, const char *body, size_t len) MUST_CH
 
 /* Checks a verified body, of which p is the payload. ST_BODY_SHORT: it is truncated, or was
  * dropped. ST_BODY_UNDELIMITED: nothing shows whether it is whole. */
-enum status whole_check(const struct verified *verified, const struct payload *p) MUST_CHECK;
+enum status whole_check(const struct verified *verified, const struct payload *p);
 
 /* Returns ST_BODY_SHORT if that is why a body has failed to verify or to parse; else status. */
 enum status whole_explain(enum status status, const struct http_request *request,
-                          const struct buf *body) MUST_CHECK;
+                          const struct buf *body);
 
 #endif

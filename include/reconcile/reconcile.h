@@ -100,7 +100,7 @@ struct reconcile {
  * period is empty. ST_CONF: api_key or api is missing or wrong, or the endpoint has the front and
  * sends_held is false. ST_REFUSED: the provider rejects a request or does not respond. ST_DB_*.
  * r->error says why. */
-enum status reconcile(struct reconcile *r) MUST_CHECK;
+enum status reconcile(struct reconcile *r);
 
 /* Returns whether the endpoint's provider is supported, that is, has an API that lists events. */
 bool reconcile_supports(const struct conf_endpoint *endpoint) MUST_CHECK;

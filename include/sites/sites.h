@@ -65,8 +65,7 @@ bool sites_allow_commands(void) MUST_CHECK;
 /* Finds the site that a request names, and reads its configuration if necessary. After ST_CONF and
  * ST_PATH (there is no such site), (*site)->error says why. After ST_NOMEM, *site may be NULL.
  * *site is valid until the next call. */
-enum status sites_find(struct sites *sites, const struct conf_lookup *lookup,
-                       struct site **site) MUST_CHECK;
+enum status sites_find(struct sites *sites, const struct conf_lookup *lookup, struct site **site);
 
 /* Returns whether a request names the site. Reads nothing, and leaves all sites as they are. */
 bool sites_is(const struct sites *sites, const struct conf_lookup *lookup,

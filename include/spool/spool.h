@@ -104,8 +104,7 @@ void spool_forget_usage(const struct spool *s);
 /* Adds a file to new/. True means that the file and its directory entry are on disk. */
 bool spool_write(struct spool *s, int64_t arrived_us, const struct buf *content) MUST_CHECK;
 /* Appends a file to content. ST_REFUSED: not a private regular file. ST_IO, ST_NOMEM. */
-enum status spool_read(struct spool *s, const struct spool_entry *entry,
-                       struct buf *content) MUST_CHECK;
+enum status spool_read(struct spool *s, const struct spool_entry *entry, struct buf *content);
 bool spool_move(struct spool *s, const struct spool_entry *entry, enum spool_dir to) MUST_CHECK;
 bool spool_remove(struct spool *s, const struct spool_entry *entry);
 

@@ -56,12 +56,11 @@ struct kept_copy {
  * fails. Empties the damaged ones. */
 enum status spool_kept_each(struct spool *kept, const struct conf *conf, int64_t before_us,
                             enum status (*visit)(void *self, const struct kept_copy *copy),
-                            void *self) MUST_CHECK;
+                            void *self);
 /* Removes the events of a copy for which omits is true, and the copy if none is left. */
-enum status spool_kept_omit(const struct kept_copy *copy, const bool *omits) MUST_CHECK;
+enum status spool_kept_omit(const struct kept_copy *copy, const bool *omits);
 /* Appends the site's notes as a JSON array of {"at_us": TIME, "notes": [...]}. */
-enum status spool_kept_read_notes(struct spool *kept, const struct conf *conf,
-                                  struct buf *out) MUST_CHECK;
+enum status spool_kept_read_notes(struct spool *kept, const struct conf *conf, struct buf *out);
 /* Deletes what was written before a time. */
 bool spool_kept_expire(struct spool *kept, int64_t before) MUST_CHECK;
 /* Deletes the directory, which ends the keeping. */

@@ -36,20 +36,20 @@ enum spool_parse {
 
 /* Writes a request into the empty buffer out. ST_TOO_LARGE, ST_NOMEM, ST_INTERNAL. */
 enum status spool_record_format(const struct request *r, const char *site, int64_t arrived_us,
-                                struct buf *out) MUST_CHECK;
+                                struct buf *out);
 /* The same for a request that is committed. Each event has its receipt's key as its id. */
 enum status spool_record_format_stored(const struct request *r, const char *site,
-                                       int64_t arrived_us, struct buf *out) MUST_CHECK;
+                                       int64_t arrived_us, struct buf *out);
 /* The same for a stored list, without the events for which omits is true. */
 enum status spool_record_format_without(const struct spool_record *record, const bool *omits,
-                                        struct buf *out) MUST_CHECK;
+                                        struct buf *out);
 /* Parses a file. spool_record_release must follow in any case. */
 enum spool_parse spool_record_parse(const struct buf *content,
                                     struct spool_record *record) MUST_CHECK;
 /* Returns the stored fields of the i-th event, which need no release. */
 struct event spool_record_event(const struct spool_record *record, int i);
 /* Fills a request whose endpoint is set; record must outlive it. Statuses as of event_restore. */
-enum status spool_record_restore(struct spool_record *record, struct request *r) MUST_CHECK;
+enum status spool_record_restore(struct spool_record *record, struct request *r);
 void spool_record_release(struct spool_record *record);
 
 /* Describes a file without replaying it: copies the endpoint's name, and returns the number of

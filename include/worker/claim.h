@@ -49,11 +49,11 @@ struct work_result {
 /* Claims due receipts, oldest first; the claim is committed on return. ST_OK with count 0: nothing
  * is due. The caller keeps the list from one claim to the next. */
 enum status claim_next(struct db *db, const struct claim_policy *policy, struct due_list *due,
-                       struct claims *claims) MUST_CHECK;
+                       struct claims *claims);
 /* Claims one receipt that has had no attempt, or is held by a pause. ST_OK with count 0: a worker
  * claimed it first, or its endpoint is still paused. */
 enum status claim_receipt(struct db *db, const struct claim_policy *policy,
-                          const struct receipt *receipt, struct claims *claims) MUST_CHECK;
+                          const struct receipt *receipt, struct claims *claims);
 void claims_release(struct claims *claims);
 const char *claim_event_id(const struct claims *claims, int i);
 const char *claim_event_type(const struct claims *claims, int i);
@@ -66,8 +66,7 @@ enum binding claim_binding(const struct claims *claims, int i);
  * other status the effect was rolled back, and the error and the time of the next attempt are
  * committed. If the database is gone, the receipt is due again when the lease ends. */
 enum status process_claimed(struct db *db, const struct claim_policy *policy,
-                            const struct claims *claims, int i,
-                            struct work_result *result) MUST_CHECK;
+                            const struct claims *claims, int i, struct work_result *result);
 
 /* Processes the i-th claim and its neighbours before end in one round trip, at most DB_BATCH_MAX.
  * Returns how many that covers, at least one. Sets done[n] and results[n] if claim i + n was
@@ -81,7 +80,6 @@ void claim_release(struct db *db, const struct claim_policy *policy, const struc
                    int i);
 
 /* Dead-letters the receipts whose worker died during their last attempt, with a review. */
-enum status claim_sweep(struct db *db, const struct claim_policy *policy,
-                        int *dead_lettered) MUST_CHECK;
+enum status claim_sweep(struct db *db, const struct claim_policy *policy, int *dead_lettered);
 
 #endif

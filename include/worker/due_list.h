@@ -21,7 +21,7 @@ struct due_list {
 
 /* Replaces the keys, with up to twice as many as were used. */
 enum status due_list_read(struct due_list *due, struct db *db, const struct db_limits *limits,
-                          int max_attempts) MUST_CHECK;
+                          int max_attempts);
 /* Appends up to most unused keys as JSON, [[provider, endpoint, event id]]. */
 void due_list_peek(const struct due_list *due, int most, struct buf *json);
 /* Returns the list to its zeroed state. */

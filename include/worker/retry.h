@@ -18,7 +18,7 @@ struct retry_keys {
 /* Sets *step, and the receipt's had_handler and was_left_to_route. Unless the step is the
  * handler's, sets event->unreadable, so that no handler gets it. event is the receipt's. */
 enum status retry_recall(struct db *db, const struct db_limits *limits, struct receipt *receipt,
-                         struct event *event, enum failed_step *step) MUST_CHECK;
+                         struct event *event, enum failed_step *step);
 
 /* Returns whether retry_repeat can repeat the step. It needs the event's payload. */
 static inline bool retry_calls_provider(enum failed_step step)
@@ -31,6 +31,6 @@ static inline bool retry_calls_provider(enum failed_step step)
  * and may point into why after a failure. */
 enum status retry_repeat(struct db *db, const struct db_limits *limits,
                          const struct retry_keys *keys, const struct receipt *receipt,
-                         struct event *event, struct park *why, bool *replaced) MUST_CHECK;
+                         struct event *event, struct park *why, bool *replaced);
 
 #endif

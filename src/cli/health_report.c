@@ -51,9 +51,9 @@ static void load_from_database(struct command *c, struct health *health, int sec
     }
     if (c->site != NULL)
         site_progress(SITE_CONNECTED, (seconds + 1) * 1000);
-    status = health_load(health, c->db, c->conf);
-    if (status != ST_OK)
-        (void)cmd_db_fail(c->db, status);
+    health_load(health, c->db, c->conf);
+    if (health->failure != ST_OK)
+        (void)cmd_db_fail(c->db, health->failure);
 }
 
 enum status health_report(struct command *c, struct health *health, int seconds,

@@ -5,6 +5,6 @@
 #include "cli/cmd.h"
 
 /* Fills c->number and the members for the common options from c->value. Reports errors. */
-enum status options_read(struct command *c, const struct cmd_option *const *options) MUST_CHECK;
+enum status options_read(struct command *c, const struct cmd_option *const *options);
 
 #endif

@@ -27,7 +27,7 @@ enum status print_json(struct buf *json, int layout)
 void print_json_element(struct buf *json, bool first)
 {
     if (buf_failed(json)) /* leaves the array invalid, so that no reader takes it for complete */
-        cmd_fail(ST_NOMEM, "out of memory");
+        (void)cmd_fail(ST_NOMEM, "out of memory");
     printf("%s\n%s", first ? "[" : ",", buf_failed(json) ? "?" : json->data);
     buf_release(json);
 }

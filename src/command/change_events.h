@@ -11,10 +11,9 @@ enum { NOTE = FILTER_OPTION_COUNT, HANDLER_ONLY, SHARED_OPTIONS };
 /* Validates the filters. Also refuses a --state that has one of the states in alone together with
  * another, because the action would leave out the events of that state. alone is separated by
  * spaces. */
-enum status change_events_check(struct command *c, const char *alone) MUST_CHECK;
+enum status change_events_check(struct command *c, const char *alone);
 
 /* hint is appended to the message that the options select nothing. */
-enum status change_events(struct command *c, enum events_action action,
-                          const char *hint) MUST_CHECK;
+enum status change_events(struct command *c, enum events_action action, const char *hint);
 
 #endif

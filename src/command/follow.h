@@ -9,7 +9,6 @@ void follow_prepare(const struct command *c);
 
 /* Calls poll_once until standard output has no reader, or the time of --until has passed. Calls it
  * again after an outage of the database, and returns any other failure. */
-enum status follow(const struct command *c, enum status (*poll_once)(void *self),
-                   void *self) MUST_CHECK;
+enum status follow(const struct command *c, enum status (*poll_once)(void *self), void *self);
 
 #endif

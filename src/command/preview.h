@@ -6,6 +6,6 @@
 
 /* Ends the line that names the event with the outcome, then lists the rows and the forwards. */
 void preview_print(const struct preview *preview);
-enum status preview_print_json(const struct preview *preview) MUST_CHECK;
+enum status preview_print_json(const struct preview *preview);
 
 #endif

@@ -97,25 +97,24 @@ static void progress(void *to, const struct reconcile *r)
         fprintf(stderr, ", waiting for %" PRId64 " s", r->waits_until - clock_wall());
 }
 
-static void print_totals_json(struct report *t)
+static enum status print_totals_json(struct report *t)
 {
     jsonbuild_number(t->root, "found", t->found);
     jsonbuild_number(t->root, "missing", t->missing);
     jsonbuild_number(t->root, "done", t->done);
     jsonbuild_number(t->root, "failed", t->failed);
     jsonbuild_bool(t->root, "complete", !t->incomplete);
-    print_json(&t->output, JSON_C_TO_STRING_SPACED);
+    return print_json(&t->output, JSON_C_TO_STRING_SPACED);
 }
 
-static void print_totals(struct report *t)
+static enum status print_totals(struct report *t)
 {
     clear_line(t);
     if (t->json)
-        print_totals_json(t);
-    else
-        printf("%" PRId64 " events found, %" PRId64 " missing, %" PRId64 " done, %" PRId64
-               " failed\n",
-               t->found, t->missing, t->done, t->failed);
+        return print_totals_json(t);
+    printf("%" PRId64 " events found, %" PRId64 " missing, %" PRId64 " done, %" PRId64 " failed\n",
+           t->found, t->missing, t->done, t->failed);
+    return ST_OK;
 }
 
 /* Reports why reconcile ended early, and how to continue. */
@@ -192,9 +191,11 @@ static enum status reconcile_endpoint(struct command *c, const struct conf_endpo
     report->done += r.done;
     report->failed += r.failed;
     report->incomplete |= status != ST_OK || r.failed > 0 || r.shortfalls > 0 || stop_requested();
-    if (last || stop_requested())
-        print_totals(report);
-    return conclude(c, &r, status);
+
+    const enum status printed = last || stop_requested() ? print_totals(report) : ST_OK;
+
+    TRY(conclude(c, &r, status));
+    return printed;
 }
 
 /* Sites differ, so in a directory an endpoint that is not set up for reconcile is no error. */

@@ -5,7 +5,7 @@
 #include "admin/health.h"
 
 /* Both return ST_OK or one of ST_CHECK_*. */
-enum status status_check_state(const struct health *health) MUST_CHECK;
-enum status status_check_print(const struct health *health) MUST_CHECK;
+enum status status_check_state(const struct health *health);
+enum status status_check_print(const struct health *health);
 
 #endif

@@ -9,8 +9,8 @@
 enum status_format { STATUS_TABLE, STATUS_JSON, STATUS_CHECK, STATUS_PROMETHEUS };
 
 /* In a site's process, for a table or a check. Returns what the command returns for one file. */
-enum status status_print_row(const struct health *health, enum status_format format) MUST_CHECK;
+enum status status_print_row(const struct health *health, enum status_format format);
 /* Returns the worst of the sites' results. */
-enum status status_print_sites(const struct site_list *list, enum status_format format) MUST_CHECK;
+enum status status_print_sites(const struct site_list *list, enum status_format format);
 
 #endif

@@ -48,49 +48,37 @@ bool action_confirmed(struct page *p, const struct description *d, const char *n
                       const struct fields *fields) MUST_CHECK;
 
 /* In action.c. */
-enum status action_events(struct page *p, const struct action *action,
-                          const char *value) MUST_CHECK;
-enum status action_messages(struct page *p, const struct action *action,
-                            const char *ids) MUST_CHECK;
-enum status action_sink(struct page *p, const struct action *action, const char *name) MUST_CHECK;
-enum status action_pause(struct page *p, const struct action *action,
-                         const char *endpoint) MUST_CHECK;
+enum status action_events(struct page *p, const struct action *action, const char *value);
+enum status action_messages(struct page *p, const struct action *action, const char *ids);
+enum status action_sink(struct page *p, const struct action *action, const char *name);
+enum status action_pause(struct page *p, const struct action *action, const char *endpoint);
 
 /* In action_review.c. action_review_subject retries, skips or resumes what the review is about. */
-enum status action_review(struct page *p, const struct action *action, const char *id) MUST_CHECK;
+enum status action_review(struct page *p, const struct action *action, const char *id);
 /* Dismisses the review's variants of the event in the form's field "event". */
-enum status action_dismiss(struct page *p, const struct action *action, const char *id) MUST_CHECK;
-enum status action_replay(struct page *p, const struct action *action, const char *id) MUST_CHECK;
-enum status action_review_subject(struct page *p, const struct action *action,
-                                  const char *id) MUST_CHECK;
+enum status action_dismiss(struct page *p, const struct action *action, const char *id);
+enum status action_replay(struct page *p, const struct action *action, const char *id);
+enum status action_review_subject(struct page *p, const struct action *action, const char *id);
 
 /* In preview.c. Reads the form's id, "ENDPOINT EVENT", or else its cause. The rows that it shows
  * may hold personal data, so the view is audited. */
-enum status action_preview(struct page *p, const struct action *action,
-                           const char *value) MUST_CHECK;
+enum status action_preview(struct page *p, const struct action *action, const char *value);
 
 /* In action_resend.c. Both read the form's sink, since and before; action_resend also its tenant.
  */
-enum status action_resend(struct page *p, const struct action *action,
-                          const char *value) MUST_CHECK;
-enum status action_backfill(struct page *p, const struct action *action,
-                            const char *value) MUST_CHECK;
+enum status action_resend(struct page *p, const struct action *action, const char *value);
+enum status action_backfill(struct page *p, const struct action *action, const char *value);
 
 /* In action_command.c. The first two run outbox replay and forward NAME, without asking. */
 enum status action_run_replay(struct page *p, const char *sink, const char *since,
-                              const char *until) MUST_CHECK;
+                              const char *until);
 enum status action_run_backfill(struct page *p, const struct backfill *backfill, const char *since,
-                                const char *until) MUST_CHECK;
-enum status action_reconcile(struct page *p, const struct action *action,
-                             const char *endpoint) MUST_CHECK;
-enum status action_resume(struct page *p, const struct action *action,
-                          const char *endpoint) MUST_CHECK;
-enum status action_variant(struct page *p, const struct action *action, const char *id) MUST_CHECK;
-enum status action_selftest(struct page *p, const struct action *action,
-                            const char *value) MUST_CHECK;
-enum status action_test_alert(struct page *p, const struct action *action,
-                              const char *value) MUST_CHECK;
-enum status action_migrate(struct page *p, const struct action *action,
-                           const char *value) MUST_CHECK;
+                                const char *until);
+enum status action_reconcile(struct page *p, const struct action *action, const char *endpoint);
+enum status action_resume(struct page *p, const struct action *action, const char *endpoint);
+enum status action_variant(struct page *p, const struct action *action, const char *id);
+enum status action_selftest(struct page *p, const struct action *action, const char *value);
+enum status action_test_alert(struct page *p, const struct action *action, const char *value);
+enum status action_migrate(struct page *p, const struct action *action, const char *value);
 
 #endif

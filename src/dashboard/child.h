@@ -22,6 +22,6 @@ struct child {
 /* Adds an argument. child_run fails if there are more than CHILD_ARGS_MAX. */
 void child_add(struct child *child, const char *arg);
 /* Runs the command in the name of the logged-in user. ST_OK: the command was started. */
-enum status child_run(struct page *p, const struct cmd *cmd, struct child *child) MUST_CHECK;
+enum status child_run(struct page *p, const struct cmd *cmd, struct child *child);
 
 #endif

@@ -6,8 +6,8 @@
 #include "admin/events.h"
 #include "page.h"
 
-enum status events_page(struct page *p) MUST_CHECK;
+enum status events_page(struct page *p);
 /* Adds the newest receipts as a card. endpoint NULL: all. */
-enum status events_recent(struct page *p, const char *endpoint) MUST_CHECK;
+enum status events_recent(struct page *p, const char *endpoint);
 
 #endif

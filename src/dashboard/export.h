@@ -9,8 +9,8 @@
 void export_card(struct page *p, const struct export_query *query);
 
 /* These stream the response and set p->sent, unless they fail before the first byte. */
-enum status export_page(struct page *p) MUST_CHECK;
+enum status export_page(struct page *p);
 /* For an operator's POST: includes payloads, and writes the audit log first. */
-enum status export_payloads_page(struct page *p) MUST_CHECK;
+enum status export_payloads_page(struct page *p);
 
 #endif

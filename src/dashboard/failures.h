@@ -7,7 +7,6 @@
 
 /* Adds a table of the matching failures, if there are any; *count says how many. For one event id,
  * also adds the form to skip it. */
-enum status failures_section(struct page *p, const struct failure_filter *filter,
-                             int *count) MUST_CHECK;
+enum status failures_section(struct page *p, const struct failure_filter *filter, int *count);
 
 #endif

@@ -20,7 +20,7 @@ struct fields {
 };
 
 /* ST_FORM: too many fields. ST_NOMEM. fields_release must follow. */
-enum status fields_read(const char *text, size_t len, struct fields *fields) MUST_CHECK;
+enum status fields_read(const char *text, size_t len, struct fields *fields);
 void fields_release(struct fields *fields);
 
 /* Returns whether all values are valid UTF-8, as the database requires. */

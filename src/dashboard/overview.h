@@ -7,8 +7,8 @@
 #include "admin/health.h"
 #include "page.h"
 
-enum status overview_page(struct page *p) MUST_CHECK;
+enum status overview_page(struct page *p);
 /* Renders health that is already loaded. */
-enum status overview_render(struct page *p, const struct health *health) MUST_CHECK;
+enum status overview_render(struct page *p, const struct health *health);
 
 #endif

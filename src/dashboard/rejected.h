@@ -4,8 +4,8 @@
 
 #include "page.h"
 
-enum status rejected_page(struct page *p) MUST_CHECK;
+enum status rejected_page(struct page *p);
 /* Adds a card with an endpoint's latest samples, if it has any that the role may read. */
-enum status rejected_recent(struct page *p, const char *endpoint) MUST_CHECK;
+enum status rejected_recent(struct page *p, const char *endpoint);
 
 #endif

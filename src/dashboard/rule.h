@@ -6,7 +6,6 @@
 
 /* Adds the row of a usable endpoint that declares a rule. */
 void rule_row(struct page *p, const struct conf_endpoint *endpoint, bool has_events);
-enum status action_check_rule(struct page *p, const struct action *action,
-                              const char *name) MUST_CHECK;
+enum status action_check_rule(struct page *p, const struct action *action, const char *name);
 
 #endif

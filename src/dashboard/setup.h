@@ -8,11 +8,10 @@
 #include "admin/health.h"
 #include "page.h"
 
-enum status setup_page(struct page *p) MUST_CHECK;
+enum status setup_page(struct page *p);
 /* Adds the checklist. */
 void setup_checklist(struct page *p, const struct health *health);
 /* Connects to the application behind the forward that the form's field "sink" names. */
-enum status action_test_forward(struct page *p, const struct action *action,
-                                const char *value) MUST_CHECK;
+enum status action_test_forward(struct page *p, const struct action *action, const char *value);
 
 #endif

@@ -12,7 +12,6 @@ void snooze_form(struct page *p, const char *opener, const char *code, const cha
 /* Adds the form for a finding, or a link to its snooze. state NULL: unreadable. */
 void snooze_control(struct page *p, const struct alert_state *state, const struct finding *finding);
 /* Variant 1 starts a snooze, 0 ends it. */
-enum status action_snooze(struct page *p, const struct action *action,
-                          const char *value) MUST_CHECK;
+enum status action_snooze(struct page *p, const struct action *action, const char *value);
 
 #endif

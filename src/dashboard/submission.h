@@ -12,7 +12,7 @@
 #include "page.h"
 
 /* Fills p->submission. Must precede any change to p->form. */
-enum status submission_begin(struct page *p) MUST_CHECK;
+enum status submission_begin(struct page *p);
 /* Gives the confirmation that is being written the ticket of this request. */
 void submission_continue(struct page *p);
 /* Returns whether this request may make its changes. Repeated calls give the same result. After
@@ -20,6 +20,6 @@ void submission_continue(struct page *p);
 bool submission_may_act(struct page *p) MUST_CHECK;
 /* If another request has used up the ticket, replaces the page with one that says so. Returns the
  * error that has kept submission_may_act from using the ticket. */
-enum status submission_end(struct page *p) MUST_CHECK;
+enum status submission_end(struct page *p);
 
 #endif

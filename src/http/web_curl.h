@@ -63,7 +63,7 @@ struct call_state {
 /* Loads libcurl and sets up web->curl for a call. After ST_OK the caller frees state->headers;
  * after ST_REFUSED and ST_NOMEM, response->error says why. */
 enum status web_prepare(struct web *web, const struct web_call *call, struct call_state *state,
-                        struct web_response *response) MUST_CHECK;
+                        struct web_response *response);
 /* Completes state->response for a call that ended with rc. */
 void web_read_result(const struct web *web, CURLcode rc, const struct call_state *state);
 

@@ -12,7 +12,7 @@
 /* Returns whether the request may be a retry that its id alone would not bring to its receipt. */
 bool awaited_needs_key(const struct request *r) MUST_CHECK;
 /* Chooses the key of such a request. Call it after store_look_up, whose choice it overrules. */
-enum status awaited_choose_key(struct db *db, struct request *r) MUST_CHECK;
+enum status awaited_choose_key(struct db *db, struct request *r);
 
 /* A request whose object the responder fetches is a new event if that object has changed. Once its
  * receipt, key, is processed, this finishes the receipts that were kept with an older state, so
@@ -29,13 +29,12 @@ struct awaited {
 };
 
 /* Reads the receipt that has the retry's key. awaited_release must follow. */
-enum status awaited_find(struct db *db, const struct receipt *retry,
-                         struct awaited *found) MUST_CHECK;
+enum status awaited_find(struct db *db, const struct receipt *retry, struct awaited *found);
 void awaited_release(struct awaited *found);
 
 /* Commits the error as a further failed attempt of the receipt. */
-enum status awaited_fail(struct db *db, const struct receipt *retry, const char *error) MUST_CHECK;
+enum status awaited_fail(struct db *db, const struct receipt *retry, const char *error);
 /* Resolves the review of a dead letter, if the receipt has been applied since. */
-enum status awaited_resolve(struct db *db, const struct receipt *retry) MUST_CHECK;
+enum status awaited_resolve(struct db *db, const struct receipt *retry);
 
 #endif

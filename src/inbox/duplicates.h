@@ -8,7 +8,7 @@
 /* Counts those of up to DB_BATCH_MAX items that are plain duplicates, in one transaction, and marks
  * them as stored. They need not be prepared. */
 enum status duplicates_count_plain(struct db *db, int statement_ms,
-                                   struct receive_item *const *items, int count) MUST_CHECK;
+                                   struct receive_item *const *items, int count);
 
 /* Appends an event that the receive statement left out. n: its position in its list, from 1. */
 void duplicates_add(struct db_arrays *events, const struct receipt *receipt, int n);
@@ -18,6 +18,6 @@ void duplicates_add(struct db_arrays *events, const struct receipt *receipt, int
  * common: what their receipts share. must_write: the request has committed nothing yet. */
 enum status duplicates_commit(struct db *db, int statement_ms, const struct receipt *common,
                               struct db_arrays *events, bool must_write,
-                              struct event_progress *results) MUST_CHECK;
+                              struct event_progress *results);
 
 #endif

@@ -9,6 +9,6 @@
  * each in its own transaction, while time remains, and leaves the others to a worker. common: what
  * the receipts share. */
 enum status list_store(struct db *db, struct store_state *state, struct request *r,
-                       const struct receipt *common) MUST_CHECK;
+                       const struct receipt *common);
 
 #endif

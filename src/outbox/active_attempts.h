@@ -31,8 +31,7 @@ struct active_attempts {
 
 /* Claims up to batch messages for each sink that has room, and starts them. *starved is set if a
  * sink is left without work. */
-enum status active_attempts_claim(struct active_attempts *active, int batch,
-                                  bool *starved) MUST_CHECK;
+enum status active_attempts_claim(struct active_attempts *active, int batch, bool *starved);
 /* Starts the probes that are due (queue/recovery.h). They take no slot of their sink. */
 void active_attempts_probe(struct active_attempts *active);
 /* Returns whether active_attempts_claim would query the database. */
@@ -48,7 +47,7 @@ void active_attempts_run(struct active_attempts *active, int64_t until);
  * the database, this keeps the receivers busy. */
 void active_attempts_refill(struct active_attempts *active);
 /* Records the results and renews the leases that are due. Connects if necessary. */
-enum status active_attempts_record(struct active_attempts *active) MUST_CHECK;
+enum status active_attempts_record(struct active_attempts *active);
 /* Waits for the running attempts and records all results. Retries the recording while the leases
  * last; after until (clock_ms) or a request to stop, only for the policy's grace_ms. No attempt is
  * left on return, unless another dispatcher continues them: then it waits for nothing. */

@@ -19,6 +19,6 @@ size_t gate_steps(const struct db *db, struct db_step *steps,
 int64_t gate_watched_table(const struct db *db);
 
 /* As db_require_current_schema, but from the result of the last check. */
-enum status gate_require_current(struct db *db) MUST_CHECK;
+enum status gate_require_current(struct db *db);
 
 #endif

@@ -32,7 +32,6 @@ enum {
 
 /* Runs all steps. Returns the first failure; the server skips the steps after a failure. *commits
  * counts the confirmed COMMITs. The caller frees the steps' rows, also after a failure. */
-enum status db_pipeline(struct db *db, const struct db_step *steps, size_t count,
-                        int *commits) MUST_CHECK;
+enum status db_pipeline(struct db *db, const struct db_step *steps, size_t count, int *commits);
 
 #endif

@@ -17,9 +17,9 @@ typedef enum status policies_query(struct db *db, const char *sql, const struct 
                                    struct db_rows **rows);
 
 /* Reads the policies if that is due. query is db_query. No transaction may be open. */
-enum status policies_refresh(struct db *db, policies_query *query) MUST_CHECK;
+enum status policies_refresh(struct db *db, policies_query *query);
 
 /* Returns ST_DB_SCHEMA, and sets the session's error, if the statement might miss rows. */
-enum status policies_check(struct db *db, const char *sql) MUST_CHECK;
+enum status policies_check(struct db *db, const char *sql);
 
 #endif

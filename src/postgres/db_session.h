@@ -119,6 +119,6 @@ void session_hang_up(struct db *db);
 enum status session_lost(struct db *db);
 /* Waits for the socket; events and *got are poll's. Past the deadline hangs up and returns
  * ST_DB_TIMEOUT. */
-enum status session_wait(struct db *db, short events, short *got) MUST_CHECK;
+enum status session_wait(struct db *db, short events, short *got);
 
 #endif

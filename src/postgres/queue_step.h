@@ -21,8 +21,7 @@ struct queue_state {
 
 /* Claims and works one batch; with look, only if a look finds that work is due. Also does the
  * upkeep and a sweep if they are due. *worked: the next step may find more work. */
-enum status queue_step(const struct queue *q, struct queue_state *state, bool look,
-                       bool *worked) MUST_CHECK;
+enum status queue_step(const struct queue *q, struct queue_state *state, bool look, bool *worked);
 /* Returns whether another loop follows this one, as after a reload. */
 bool queue_continues(const struct queue *q);
 /* Completes the work that the steps have begun. */

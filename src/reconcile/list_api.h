@@ -70,10 +70,10 @@ struct list_walk {
 };
 
 /* Visits the items of all pages. ST_OK also after a request to stop. */
-enum status list_walk(struct list_walk *walk) MUST_CHECK;
+enum status list_walk(struct list_walk *walk);
 /* Requests a JSON object; body NULL: by GET. The caller releases response->body. */
 enum status list_request(struct reconcile *r, const char *url, const char *body,
-                         struct web_response *response) MUST_CHECK;
+                         struct web_response *response);
 /* Returns the value at a path; NULL if there is none, or json or path is NULL. */
 const char *list_find(const char *json, const char *path);
 /* Returns an array's first element; NULL if there is none, or the value is no array. */
@@ -96,10 +96,10 @@ int64_t list_event_time(struct list_walk *walk, const char *item);
 
 /* ST_CONF: api_key belongs to another account or environment. Sets r->unlisted for an endpoint
  * that receives other accounts' events. */
-enum status list_check_account(struct reconcile *r) MUST_CHECK;
+enum status list_check_account(struct reconcile *r);
 /* Some providers list events only from the time when the list was enabled. Call this after reading
  * the list: it sets r->unlisted if the list may not cover the period. ST_CONF: the list is empty
  * although the endpoint has received events. */
-enum status list_check_enabled(struct reconcile *r) MUST_CHECK;
+enum status list_check_enabled(struct reconcile *r);
 
 #endif

@@ -75,15 +75,15 @@ bool reconcile_is_api_host(const struct reconcile *r, const char *url) MUST_CHEC
  * ST_REFUSED: there was no complete 2xx response otherwise. The caller releases response->body,
  * also after a failure. */
 enum status reconcile_request(struct reconcile *r, const char *url, const char *headers,
-                              const char *body, struct web_response *response) MUST_CHECK;
+                              const char *body, struct web_response *response);
 
 /* Adds a text to a set, which starts as NULL and ends with json_object_put. ST_NOMEM. */
-enum status reconcile_set_add(struct json_object **set, const char *text, bool *added) MUST_CHECK;
+enum status reconcile_set_add(struct json_object **set, const char *text, bool *added);
 /* Adds a cursor or URL to such a set. ST_REFUSED: the page was visited before. */
 enum status reconcile_visit_page(struct reconcile *r, struct json_object **visited,
-                                 const char *page) MUST_CHECK;
+                                 const char *page);
 /* Fails with ST_REFUSED because the next page cannot be followed. */
-enum status reconcile_bad_paging(struct reconcile *r) MUST_CHECK;
+enum status reconcile_bad_paging(struct reconcile *r);
 
 /* After a failed request, returns whether further requests would fail too. */
 bool reconcile_failure_is_general(const struct web_response *response) MUST_CHECK;
@@ -107,9 +107,9 @@ void reconcile_say(const struct reconcile *r, const char *format, ...) PRINTF_LI
 /* Unless start_given, moves r->since back to the start of a gap, but not to before the endpoint's
  * first receipt. The part of the gap that the run cannot cover is a shortfall. Fills r->route,
  * r->receipts_from and r->held. */
-enum status reconcile_begin(struct reconcile *r) MUST_CHECK;
+enum status reconcile_begin(struct reconcile *r);
 /* Records the period in webhook_reconciled, if the run has left nothing missing. */
-enum status reconcile_record(struct reconcile *r) MUST_CHECK;
+enum status reconcile_record(struct reconcile *r);
 
 /* reconcile_route.c */
 
@@ -154,7 +154,7 @@ struct held_reviews {
     struct held_review of[];
 };
 /* Fills r->held and r->chosen_review. given_since: r->since as the user gave it. */
-enum status held_read(struct reconcile *r, int64_t given_since) MUST_CHECK;
+enum status held_read(struct reconcile *r, int64_t given_since);
 /* Returns the name under which a review stores its hold. */
 const char *held_name(enum hold hold);
 void held_free(struct held_reviews *held);
@@ -176,14 +176,14 @@ void held_examine(struct reconcile *r, const struct provider_event *event);
  * one, as it does if the run has learned more. is_final: so is the event's hold. */
 bool held_keep(struct reconcile *r, const struct provider_event *event, bool is_final) MUST_CHECK;
 /* Resolves each review whose events the run has all examined, without leaving one in it. */
-enum status held_clear(struct reconcile *r, const char *note) MUST_CHECK;
+enum status held_clear(struct reconcile *r, const char *note);
 
 /* reconcile_left_out.c */
 
 /* Counts and reports an uncertain or held event, and notes it for a review. ST_NOMEM. */
-enum status left_out_add(struct reconcile *r, const struct provider_event *event) MUST_CHECK;
+enum status left_out_add(struct reconcile *r, const struct provider_event *event);
 /* Counts a shortfall for each reason, tells the user, and opens the reviews. */
-enum status left_out_report(struct reconcile *r) MUST_CHECK;
+enum status left_out_report(struct reconcile *r);
 void left_out_release(struct reconcile *r);
 
 /* reconcile_shortfall.c */
@@ -202,46 +202,43 @@ struct shortfall {
 };
 
 /* Counts a shortfall and opens its review, unless an operator has accepted it. Prints nothing. */
-enum status reconcile_shortfall(struct reconcile *r, const struct shortfall *s) MUST_CHECK;
+enum status reconcile_shortfall(struct reconcile *r, const struct shortfall *s);
 /* Reports that the provider's list cannot supply all of the endpoint's events, and sets
  * r->unlisted. */
-enum status reconcile_unlisted(struct reconcile *r, const char *error) MUST_CHECK;
+enum status reconcile_unlisted(struct reconcile *r, const char *error);
 /* Ends a run that has the given status: reports its failure and what it has left out, or resolves
  * the reviews that it has made up for. Returns the run's status. */
-enum status reconcile_account_for(struct reconcile *r, enum status status) MUST_CHECK;
+enum status reconcile_account_for(struct reconcile *r, enum status status);
 
 /* reconcile_inbox.c */
 
 /* Runs a query, and reconnects first if the session was lost during a long wait. */
 enum status reconcile_query(struct reconcile *r, const char *sql, const struct db_params *params,
-                            struct db_rows **rows) MUST_CHECK;
+                            struct db_rows **rows);
 /* Returns the parameters that every statement has: provider and endpoint. */
 struct reconciled_values reconcile_bind(const struct reconcile *r);
 /* Fills r->seen_types, unless it is filled. */
-enum status reconcile_read_seen_types(struct reconcile *r) MUST_CHECK;
+enum status reconcile_read_seen_types(struct reconcile *r);
 /* Returns when the endpoint first received the event's type, from 30 days before r->since on; 0:
  * never, or the types were not read. */
 int64_t reconcile_first_seen(const struct reconcile *r, const struct provider_event *event);
 /* Tells whether the endpoint has received thin events, from 30 days before r->since on, or may get
  * some for which a handler is bound. */
-enum status reconcile_had_thin(struct reconcile *r, bool *had) MUST_CHECK;
+enum status reconcile_had_thin(struct reconcile *r, bool *had);
 /* Tells whether the endpoint has received events of live mode, from 30 days before r->since on. */
-enum status reconcile_had_live(struct reconcile *r, bool *had) MUST_CHECK;
+enum status reconcile_had_live(struct reconcile *r, bool *had);
 /* Warns once if the event's API version is not the usual one of the endpoint's webhooks. */
-enum status reconcile_check_version(struct reconcile *r,
-                                    const struct provider_event *event) MUST_CHECK;
+enum status reconcile_check_version(struct reconcile *r, const struct provider_event *event);
 void reconcile_seen_types_free(struct reconcile_seen_types *seen_types);
 
 /* reconcile_compare.c */
 
 /* Sets the state of each event. */
-enum status reconcile_compare(struct reconcile *r, struct provider_event *events,
-                              int count) MUST_CHECK;
+enum status reconcile_compare(struct reconcile *r, struct provider_event *events, int count);
 /* Counts the event as found, and by its state. ST_NOMEM. */
-enum status reconcile_count(struct reconcile *r, const struct provider_event *event) MUST_CHECK;
-/* Counts an item of the list as failed; id may be "". Returns ST_OK: the other events are still
- * recovered. */
-enum status reconcile_unreadable(struct reconcile *r, const char *id);
+enum status reconcile_count(struct reconcile *r, const struct provider_event *event);
+/* Counts an item of the list as failed; id may be "". The other events are still recovered. */
+void reconcile_unreadable(struct reconcile *r, const char *id);
 
 /* reconcile_keys.c */
 
@@ -249,10 +246,10 @@ enum status reconcile_unreadable(struct reconcile *r, const char *id);
 bool reconcile_has_own_keys(const struct reconcile *r) MUST_CHECK;
 /* Sets the keys and the type that an event would get from a request. Statuses as in event_parse. */
 enum status reconcile_read_keys(const struct reconcile *r, const struct http_request *request,
-                                const struct buf *body, struct provider_event *out) MUST_CHECK;
+                                const struct buf *body, struct provider_event *out);
 /* Does that with the event's text. ST_CONF: the key depends on what the list does not have, such
  * as headers or the exact bytes. */
-enum status reconcile_identify(struct reconcile *r, struct provider_event *event) MUST_CHECK;
+enum status reconcile_identify(struct reconcile *r, struct provider_event *event);
 
 /* reconcile_deliver.c */
 
@@ -270,9 +267,9 @@ struct backlog {
 /* Counts a compared event, and copies it with its text if it is missing. Of events with equal
  * times, the last one taken is the oldest. */
 enum status backlog_take(struct reconcile *r, struct backlog *b, const struct provider_event *event,
-                         int64_t time) MUST_CHECK;
+                         int64_t time);
 /* Delivers the events that are still missing. A dry run reports them instead. */
-enum status backlog_deliver(struct reconcile *r, struct backlog *b) MUST_CHECK;
+enum status backlog_deliver(struct reconcile *r, struct backlog *b);
 void backlog_release(struct backlog *b);
 
 /* reconcile_subscriptions.c */
@@ -316,10 +313,10 @@ struct recipients {
     int64_t others_changed; /* the latest change of one that may have got it and is not its own */
 };
 /* Empties r->subscriptions and r->webhooks, which means that they are unknown. ST_NOMEM. */
-enum status subscriptions_reset(struct reconcile *r) MUST_CHECK;
+enum status subscriptions_reset(struct reconcile *r);
 /* Adds a copy to r->webhooks, and if it matches to r->subscriptions, with its own reference to
  * types. ST_NOMEM. */
-enum status subscriptions_add(struct reconcile *r, const struct subscription *s) MUST_CHECK;
+enum status subscriptions_add(struct reconcile *r, const struct subscription *s);
 /* Returns whether the endpoint takes the events of all of Stripe's connected accounts: it has
  * account = any, or it forwards those of a Connect webhook by default. */
 bool subscriptions_take_connected(const struct reconcile *r) MUST_CHECK;
@@ -353,15 +350,15 @@ void subscriptions_free(struct subscriptions *subscriptions);
 /* Calls recover for each of Stripe's accounts whose events the endpoint takes, with r->account
  * set to it. */
 enum status reconcile_each_account(struct reconcile *r,
-                                   enum status (*recover)(struct reconcile *r)) MUST_CHECK;
+                                   enum status (*recover)(struct reconcile *r));
 /* Like backlog_take, for an event from the list of r->account. */
 enum status reconcile_take_connected(struct reconcile *r, struct backlog *b,
-                                     const struct provider_event *event) MUST_CHECK;
+                                     const struct provider_event *event);
 
 /* The providers' run functions: reconcile_stripe.c, list_events.c and reconcile_github.c */
 
-enum status reconcile_stripe(struct reconcile *r) MUST_CHECK;
-enum status reconcile_list(struct reconcile *r) MUST_CHECK;
-enum status reconcile_github(struct reconcile *r) MUST_CHECK;
+enum status reconcile_stripe(struct reconcile *r);
+enum status reconcile_list(struct reconcile *r);
+enum status reconcile_github(struct reconcile *r);
 
 #endif

@@ -11,6 +11,6 @@ bool healthz_requested(const struct http_request *request) MUST_CHECK;
 
 /* Returns ST_OK, and sets the reply's outcome, if the database ("healthy") or else the spool
  * ("spooling") accepts requests. ST_DB_DOWN: neither does. ST_METHOD: healthz is turned off. */
-enum status healthz_check(struct site *site, struct request *r) MUST_CHECK;
+enum status healthz_check(struct site *site, struct request *r);
 
 #endif

@@ -9,12 +9,11 @@
  * verified and ready to be stored, unless r->challenge is set: then the provider is only testing
  * the URL. skips_signature is for an event that this process has fetched from the provider's API,
  * and that therefore has no signature. conf NULL: the configuration is unusable, so ST_CONF. */
-enum status intake_request(const struct conf *conf, struct request *r,
-                           bool skips_signature) MUST_CHECK;
+enum status intake_request(const struct conf *conf, struct request *r, bool skips_signature);
 
 /* Checks a request that is not a POST. ST_OK: it is a provider's challenge. Otherwise ST_METHOD, or
  * for a tenant ST_PATH or ST_CONF. */
-enum status intake_challenge(const struct conf *conf, struct request *r) MUST_CHECK;
+enum status intake_challenge(const struct conf *conf, struct request *r);
 /* After that has returned ST_METHOD: returns whether the request comes from a provider, and not
  * from a browser, a monitor or a scanner. It must then be stored, or be counted as rejected. */
 bool intake_has_event(const struct conf *conf, struct request *r) MUST_CHECK;

@@ -9,7 +9,7 @@
 /* Commits the request or, if the database fails and the endpoint spools, flushes it to the spool
  * (OUTCOME_SPOOLED). For a limited time, it also goes there rather than overtake the spool's files.
  * If neither works, returns the database's status. */
-enum status store_or_spool(struct site *site, struct request *r) MUST_CHECK;
+enum status store_or_spool(struct site *site, struct request *r);
 
 /* Returns whether store_or_spool may spool a request without trying the database: during a known
  * outage, or behind files that still wait. Such a request must not be stored in a batch. */

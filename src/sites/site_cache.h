@@ -40,8 +40,7 @@ struct sites {
 /* Adds the site to those that sites_requested returns. */
 void sites_note_requested(struct sites *sites, struct slot *slot);
 /* Loads a site's configuration. ST_CONF: site.error says why. */
-enum status site_load(struct sites *sites, const struct conf_lookup *lookup,
-                      struct slot *slot) MUST_CHECK;
+enum status site_load(struct sites *sites, const struct conf_lookup *lookup, struct slot *slot);
 /* Reloads the configuration if a file has changed; checks once a second at most. Closes a site
  * that was removed from HOOKONCE_SITES. */
 void site_refresh(struct sites *sites, const struct conf_lookup *lookup, struct slot *slot);

@@ -33,8 +33,8 @@ void *alert_list_add(struct alert_list *list, size_t size) MUST_CHECK;
 
 /* Fills empty lists, which the caller frees. Fails like alert_state_load. */
 enum status records_load(const struct conf *conf, const char *file, const struct record_set *sets,
-                         char error[ALERT_ERROR_MAX]) MUST_CHECK;
+                         char error[ALERT_ERROR_MAX]);
 enum status records_save(const struct conf *conf, const char *file, const struct record_set *sets,
-                         char error[ALERT_ERROR_MAX]) MUST_CHECK;
+                         char error[ALERT_ERROR_MAX]);
 
 #endif

@@ -214,7 +214,7 @@ enum status alerts_run(const struct conf *conf, const char *conf_error, struct h
     if (lock < 0 && errno == EWOULDBLOCK)
         return ST_OK;
     if (lock < 0)
-        alert_file_error(conf, errors->state);
+        (void)alert_file_error(conf, errors->state); /* the alerts are still sent */
     else if (conf->alerts.prints)
         mark_cron_channel(conf);
     status = track_and_notify(&r, conf_error);
@@ -238,7 +238,7 @@ static void run_silently(void *conf)
 
     log_to(drop_line, NULL);
     health_init(&health);
-    alerts_run(*(const struct conf **)conf, NULL, &health, &errors);
+    (void)alerts_run(*(const struct conf **)conf, NULL, &health, &errors);
 }
 
 /* Anyone can request healthz, so nothing runs without the throttle. */
@@ -258,7 +258,7 @@ bool alerts_writable(const struct conf *conf, char error[ALERT_ERROR_MAX])
     bool writable = (lock >= 0 || errno == EWOULDBLOCK) && access(conf->alerts.state, W_OK) == 0;
 
     if (!writable)
-        alert_file_error(conf, error);
+        (void)alert_file_error(conf, error);
     if (lock >= 0)
         close(lock);
     return writable;

@@ -117,7 +117,7 @@ void snoozes_maintain(const struct conf *conf, struct db *db)
     if (lock < 0)
         return;
     if (load_file(conf, &file, error) == ST_JSON || flush_entries(db, &file.entries, &unlogged))
-        transfer(records_save, conf, &file, error);
+        (void)transfer(records_save, conf, &file, error); /* the next run tries again */
     close(lock);
 }
 
@@ -194,7 +194,7 @@ static enum status change_file(const struct conf *conf, struct db *db, struct sn
     TRY(apply_change(&file, change, actor));
     TRY(transfer(records_save, conf, &file, change->error));
     if (flush_entries(db, &file.entries, &actor->unlogged))
-        transfer(records_save, conf, &file, change->error);
+        (void)transfer(records_save, conf, &file, change->error); /* the change is saved */
     return ST_OK;
 }
 

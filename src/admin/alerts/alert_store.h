@@ -13,11 +13,11 @@
 uint32_t alert_channel_id(const struct conf_channel *channel);
 
 /* Saves all but the snoozes. The caller holds ALERTS_LOCK. */
-enum status alert_state_save(const struct conf *conf, struct alert_state *state) MUST_CHECK;
+enum status alert_state_save(const struct conf *conf, struct alert_state *state);
 
 /* Fills an empty list with the active snoozes. Fails like alert_state_load. */
 enum status snoozes_load(const struct conf *conf, struct alert_list *snoozes,
-                         char error[ALERT_ERROR_MAX]) MUST_CHECK;
+                         char error[ALERT_ERROR_MAX]);
 /* Writes waiting audit entries (db may be NULL), and resets a corrupt file. */
 void snoozes_maintain(const struct conf *conf, struct db *db);
 

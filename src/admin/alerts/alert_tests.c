@@ -52,7 +52,7 @@ static void save(const struct conf *conf, struct alert_tests *tests)
 
     if (lock < 0)
         return;
-    transfer(records_save, conf, &list);
+    (void)transfer(records_save, conf, &list); /* the channels then count as untested */
     close(lock);
 }
 

@@ -8,7 +8,7 @@
 /* Applies the findings at state->ran_at, and sorts the most urgent first. The alerts then point
  * into health. ST_NOMEM. */
 enum status alerts_track(const struct conf_alerts *conf, const struct health *health,
-                         struct alert_state *state) MUST_CHECK;
+                         struct alert_state *state);
 /* Tells whether the previous run has found the database unavailable. */
 bool alerts_report_outage(const struct alert_state *state) MUST_CHECK;
 /* Tells whether the channel's next message must report the alert. */

@@ -15,10 +15,10 @@ void recent_list_forwards(const struct conf *conf, struct jsonbuild list);
  * text for the query; NULL if it has none. */
 enum status recent_query(struct health *h, struct db *db, const char *query,
                          const struct conf_endpoint *only, const struct buf *argument,
-                         struct db_rows **rows) MUST_CHECK;
+                         struct db_rows **rows);
 
 /* Loads h->survey, if there is a configuration. */
-enum status recent_survey(struct health *h, struct db *db) MUST_CHECK;
+enum status recent_survey(struct health *h, struct db *db);
 /* Returns false if the survey shows that the query of that name leads to no finding. recent.sql
  * must have a condition for it. */
 bool recent_may_find(const struct health *h, const char *query);

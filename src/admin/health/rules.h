@@ -22,11 +22,11 @@
 /* Runs a query, which may refer to the parts of admin/sql.h. Findings point into its rows, so h
  * keeps them until health_release. ST_INTERNAL: h already has HEALTH_RESULTS_MAX results. */
 enum status health_query(struct health *h, struct db *db, const char *sql,
-                         const struct db_params *params, struct db_rows **rows) MUST_CHECK;
+                         const struct db_params *params, struct db_rows **rows);
 /* The same for a query that consists of two named parts. */
 enum status health_query_parts(struct health *h, struct db *db, const char *first,
                                const char *second, const struct db_params *params,
-                               struct db_rows **rows) MUST_CHECK;
+                               struct db_rows **rows);
 /* Returns the parameters of a query that uses the totals of admin/backlog.sql. */
 struct backlog_values health_backlog(const struct health *h) MUST_CHECK;
 
@@ -41,10 +41,10 @@ typedef void rule_classify(struct health *h, struct finding *f, const struct db_
 void rule_classify_rows(struct health *h, const struct db_rows *rows, rule_classify *classify);
 /* Runs a query and classifies its rows. */
 enum status rule_run(struct health *h, struct db *db, const char *sql,
-                     const struct db_params *params, rule_classify *classify) MUST_CHECK;
+                     const struct db_params *params, rule_classify *classify);
 /* The same for a query that consists of two named parts. */
 enum status rule_run_parts(struct health *h, struct db *db, const char *first, const char *second,
-                           const struct db_params *params, rule_classify *classify) MUST_CHECK;
+                           const struct db_params *params, rule_classify *classify);
 
 /* Assigns a finding to the endpoint that forwards to a sink, which may be SINK/TENANT or NULL.
  * Returns that endpoint; NULL if there is none. */
@@ -75,8 +75,7 @@ bool health_has_provider(const struct health *h, const char *provider);
 /* Initializes names, which the caller releases, with those of the usable endpoints that pass a
  * test. They are separated by spaces. */
 enum status health_list_endpoints(const struct health *h,
-                                  bool (*passes)(const struct conf_endpoint *),
-                                  struct buf *names) MUST_CHECK;
+                                  bool (*passes)(const struct conf_endpoint *), struct buf *names);
 
 /* Returns whether the schema's version is known to be older than this program's. */
 bool awaits_migration(const struct health *h);
@@ -110,34 +109,34 @@ enum status evaluate_obstacles(struct health *h, struct db *db);
 /* Reads only the catalogue, so it needs no privileges. Runs outside the transaction. */
 enum status evaluate_hazards(struct health *h, struct db *db);
 /* Runs outside the transaction too. */
-enum status evaluate_read_only(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_read_only(struct health *h, struct db *db);
 
 /* The rules of each file. */
-enum status evaluate_installation(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_excluded(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_requests(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_causes(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_queues(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_libraries(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_rotations(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_filters(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_paths(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_lapses(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_unreached(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_corrections(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_response_times(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_purge(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_standby(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_daemons(struct health *h, struct db *db) MUST_CHECK;
-enum status evaluate_background(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_installation(struct health *h, struct db *db);
+enum status evaluate_excluded(struct health *h, struct db *db);
+enum status evaluate_requests(struct health *h, struct db *db);
+enum status evaluate_causes(struct health *h, struct db *db);
+enum status evaluate_queues(struct health *h, struct db *db);
+enum status evaluate_libraries(struct health *h, struct db *db);
+enum status evaluate_rotations(struct health *h, struct db *db);
+enum status evaluate_filters(struct health *h, struct db *db);
+enum status evaluate_paths(struct health *h, struct db *db);
+enum status evaluate_lapses(struct health *h, struct db *db);
+enum status evaluate_unreached(struct health *h, struct db *db);
+enum status evaluate_corrections(struct health *h, struct db *db);
+enum status evaluate_response_times(struct health *h, struct db *db);
+enum status evaluate_purge(struct health *h, struct db *db);
+enum status evaluate_standby(struct health *h, struct db *db);
+enum status evaluate_daemons(struct health *h, struct db *db);
+enum status evaluate_background(struct health *h, struct db *db);
 /* A part of evaluate_queues, after the pauses have lowered unsent_seconds. */
-enum status evaluate_delays(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_delays(struct health *h, struct db *db);
 /* Loads what health_has_confirmed needs. It precedes evaluate_delays. */
-enum status load_confirming(struct health *h, struct db *db) MUST_CHECK;
+enum status load_confirming(struct health *h, struct db *db);
 /* Returns whether a sink's route is known to have confirmed a forward. */
 bool health_has_confirmed(const struct health *h, const struct conf_sink *sink);
 /* Assigns the findings about sinks to their endpoints, so it comes last. */
-enum status evaluate_forward_status(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_forward_status(struct health *h, struct db *db);
 
 /* Drops each finding that another one explains. Follows all rules, and never lowers the verdict. */
 void symptoms_drop(struct health *h);

@@ -35,30 +35,29 @@ const char *backup_error(void);
 /* Calls work in a process of another user, and returns its status once all its processes have been
  * ended. What it writes to standard error is the report of its failure. It is ended early after a
  * request to stop (stop.h), or when the command has run for too long. */
-enum status step_run(const struct backup_step *step, enum status (*work)(void *arg),
-                     void *arg) MUST_CHECK;
+enum status step_run(const struct backup_step *step, enum status (*work)(void *arg), void *arg);
 /* Like step_run, and appends the step's standard output to a buffer, which then has a text. */
 enum status step_capture(struct backup_step step, enum status (*work)(void *arg), void *arg,
-                         struct buf *output) MUST_CHECK;
+                         struct buf *output);
 /* Prints such a text, which may come from a dump, without its control characters. */
 void step_print(const char *text);
 /* For work: replaces the environment, so that a scheduled run and a manual one are alike. */
 bool step_reset_environment(void) MUST_CHECK;
 /* For work: becomes a function of programs.sh. Returns only after a failure. */
-enum status step_exec(const char *function, const char *first, const char *second) MUST_CHECK;
+enum status step_exec(const char *function, const char *first, const char *second);
 
 struct step_call {
     const char *function, *first, *second;
 };
 /* Work that does both for a struct step_call. */
-enum status step_exec_call(void *call) MUST_CHECK;
+enum status step_exec_call(void *call);
 
 /* database.c */
 
 /* Names the user who reads the configuration. Returns user. */
 const char *database_user(char user[USER_NAME_MAX]);
 /* Writes a dump of the configuration's database to a file, and gives the database's name. */
-enum status database_dump(int file, char name[BACKUP_NAME_MAX]) MUST_CHECK;
+enum status database_dump(int file, char name[BACKUP_NAME_MAX]);
 
 /* copies.c: a failure is only a warning. The caller holds the backup's lock. */
 
@@ -72,15 +71,15 @@ void copies_remove(void);
 
 /* Adds an unconfirmed dump, expires old unconfirmed ones, and gives the database's name. began: the
  * present time, in seconds since 1970. */
-enum status dumps_add(int64_t began, char database[BACKUP_NAME_MAX]) MUST_CHECK;
+enum status dumps_add(int64_t began, char database[BACKUP_NAME_MAX]);
 /* Makes the dump that was just added the latest, unless it has lost events. Only then does it
  * expire old confirmed dumps. Whatever fails, the new dump stays. lost_at: as for history_check. */
-enum status dumps_confirm(int64_t began, int64_t *lost_at) MUST_CHECK;
+enum status dumps_confirm(int64_t began, int64_t *lost_at);
 /* Tests the latest dump with scratch_verify. */
-enum status dumps_verify(void) MUST_CHECK;
+enum status dumps_verify(void);
 /* Opens the dump that is given by its name or path, or with NULL the latest one, and writes its
  * name. The caller closes *file. */
-enum status dumps_open(const char *given, char name[BACKUP_NAME_MAX], int *file) MUST_CHECK;
+enum status dumps_open(const char *given, char name[BACKUP_NAME_MAX], int *file);
 /* Returns when the confirmed dump with this name began; 0 for any other name. */
 int64_t dumps_time(const char *name);
 /* Reports a problem with such a dump, lists the others, and returns the status. */
@@ -89,26 +88,26 @@ enum status dumps_suggest(enum status status, const char *problem);
 /* scratch.c */
 
 /* Creates BACKUP_SCRATCH for the user, and prepares a step that works in it. */
-enum status scratch_create(const char *user, struct backup_step *step) MUST_CHECK;
+enum status scratch_create(const char *user, struct backup_step *step);
 /* Removes it, also after a run that was killed. */
-enum status scratch_remove(void) MUST_CHECK;
+enum status scratch_remove(void);
 /* Restores a dump in a temporary cluster, and prints the result. */
-enum status scratch_verify(int dump) MUST_CHECK;
+enum status scratch_verify(int dump);
 
 /* history.c: step is from scratch_create. */
 
 /* Reads the new dump. */
-enum status history_begin(const struct backup_step *step, int dump) MUST_CHECK;
+enum status history_begin(const struct backup_step *step, int dump);
 /* Fails if the new dump has lost events of the previous one. *lost_at is the time at which that was
  * first noticed, or 0. A damaged previous dump is no failure, but clears *is_readable. */
 enum status history_check(const struct backup_step *step, int previous, int64_t *lost_at,
-                          bool *is_readable) MUST_CHECK;
+                          bool *is_readable);
 
 /* restore.c: the command backup restore. The caller holds the lock. */
 
 struct command;
 enum { RESTORE_AGAIN }; /* the option's place */
-enum status restore_run(struct command *c) MUST_CHECK;
+enum status restore_run(struct command *c);
 /* Returns whether a restore has replaced the database, and was interrupted after that. */
 bool restore_is_unfinished(void) MUST_CHECK;
 
@@ -117,11 +116,11 @@ bool restore_is_unfinished(void) MUST_CHECK;
 /* For backup resume, as the configuration's user: applies the notes once more, if backup restore
  * has made the database. Handlers and reconcile may have written messages again since then. A
  * database error is not reported. */
-enum status restore_apply_notes(const struct conf *conf, struct db *db) MUST_CHECK;
+enum status restore_apply_notes(const struct conf *conf, struct db *db);
 
 /* schedule.c: under systemd, or else cron. Both may be repeated. */
 
-enum status schedule_enable(void) MUST_CHECK;
-enum status schedule_disable(void) MUST_CHECK;
+enum status schedule_enable(void);
+enum status schedule_disable(void);
 
 #endif

@@ -76,19 +76,18 @@ struct restoration {
 /* restore_site.c: as the configuration's user. */
 
 /* Fills site. */
-enum status restore_read_site(void *restoration) MUST_CHECK;
+enum status restore_read_site(void *restoration);
 /* Writes the notes to standard output. */
-enum status restore_read_notes(void *restoration) MUST_CHECK;
+enum status restore_read_notes(void *restoration);
 /* After the renaming: lets the reviews' period end now, and stores the copies. */
-enum status restore_enter_site(void *restoration) MUST_CHECK;
+enum status restore_enter_site(void *restoration);
 
 /* restore_replay.c: the work of those two. Only a database's failure is left to the caller to
  * report. */
 
-enum status restore_print_notes(const struct conf *conf) MUST_CHECK;
+enum status restore_print_notes(const struct conf *conf);
 /* Fills results and gap_reason. */
-enum status restore_replay(struct restoration *r, const struct conf *conf,
-                           struct db *db) MUST_CHECK;
+enum status restore_replay(struct restoration *r, const struct conf *conf, struct db *db);
 
 /* restore_session.c: from here on, as BACKUP_ADMIN. These are not work for step_run. */
 
@@ -97,52 +96,51 @@ enum status restore_fail(enum status status, const char *format, ...) PRINTF_LIK
 /* The same for a refusal, which also names the guide for a restore by hand. */
 enum status restore_refuse(const char *format, ...) PRINTF_LIKE(1, 2);
 /* The same with the session's error. Passes ST_OK on. */
-enum status restore_db_result(struct db *db, enum status status) MUST_CHECK;
+enum status restore_db_result(struct db *db, enum status status);
 /* Sets the environment in which PostgreSQL's programs reach the server. */
 bool restore_set_environment(const struct restoration *r) MUST_CHECK;
 /* The next three functions do not report a failure. The caller frees *db in any case. */
 /* Opens a session whose search_path has only the catalogue, so that it finds none of a site's
  * functions or operators. database NULL: the server's own. */
-enum status restore_open(const struct restoration *r, const char *database,
-                         struct db **db) MUST_CHECK;
+enum status restore_open(const struct restoration *r, const char *database, struct db **db);
 /* Opens a session with the inbox of the copy, to which only superusers have had access. */
-enum status restore_open_copy(const struct restoration *r, struct db **db) MUST_CHECK;
+enum status restore_open_copy(const struct restoration *r, struct db **db);
 /* Runs a statement in which %I stands for the inbox's schema, and precedes each table's name. Fails
  * if such a table is not a superuser's, because reading it could run its owner's code. */
 enum status restore_query(const struct restoration *r, struct db *db, const char *sql,
-                          const struct db_params *params, struct db_rows **rows) MUST_CHECK;
+                          const struct db_params *params, struct db_rows **rows);
 
 /* restore_check.c */
 
 /* Refuses a server that is not this host's. Fills database_id and data_directory. */
-enum status restore_find_server(void *restoration) MUST_CHECK;
+enum status restore_find_server(void *restoration);
 /* Refuses another owner's site, and an application's tables. Fills is_dumped_database, and the
  * record's schema and former. */
-enum status restore_check(void *restoration) MUST_CHECK;
+enum status restore_check(void *restoration);
 
 /* restore_copy.c */
 
 /* Creates the copy, unless it exists. Fills is_loaded, and the record's copy_id. */
-enum status restore_create_copy(void *restoration) MUST_CHECK;
+enum status restore_create_copy(void *restoration);
 /* Restores the dump on standard input, in one transaction. */
-enum status restore_load_copy(void *restoration) MUST_CHECK;
+enum status restore_load_copy(void *restoration);
 /* Migrates the copy, opens its reviews, pauses its sinks, and applies the notes. */
-enum status restore_prepare_copy(void *restoration) MUST_CHECK;
+enum status restore_prepare_copy(void *restoration);
 /* Gives the copy the settings and the name of the site's database. */
-enum status restore_swap(void *restoration) MUST_CHECK;
+enum status restore_swap(void *restoration);
 
 /* restore_report.c */
 
 /* Notes a reason why events may be missing, unless there is one. This is not work for step_run. */
 void restore_note_gap(struct restoration *r, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Resolves the reviews if there is no such reason, and prints the remaining steps. */
-enum status restore_report(void *restoration) MUST_CHECK;
+enum status restore_report(void *restoration);
 
 /* restore_record.c: as root. These are not work for step_run. */
 
 /* Returns false if there is no record. */
 bool restore_record_load(struct restore_record *record) MUST_CHECK;
 /* Replaces the record durably, in one step. Reports a failure. */
-enum status restore_record_save(const struct restore_record *record) MUST_CHECK;
+enum status restore_record_save(const struct restore_record *record);
 
 #endif

@@ -10,6 +10,6 @@
 
 /* Prints a line for each check, then any warnings and the verdict. counter: NULL if effects are not
  * counted. ST_REFUSED: a check failed, or could not be completed. */
-enum status checks_run(struct route *route, struct counter *counter) MUST_CHECK;
+enum status checks_run(struct route *route, struct counter *counter);
 
 #endif

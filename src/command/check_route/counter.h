@@ -15,12 +15,12 @@ struct counter {
 
 /* Runs the command, and adds the change since the last run to *added. ST_REFUSED: it failed, or
  * did not print one number. */
-enum status counter_read(struct counter *counter, long double *added) MUST_CHECK;
+enum status counter_read(struct counter *counter, long double *added);
 
 /* Like counter_read, but gives a job some seconds to have the first effect. */
-enum status counter_await(struct counter *counter, long double *added) MUST_CHECK;
+enum status counter_await(struct counter *counter, long double *added);
 
 /* Like counter_read, after a pause in which work that outlasts the response can end. */
-enum status counter_settle(struct counter *counter, long double *added) MUST_CHECK;
+enum status counter_settle(struct counter *counter, long double *added);
 
 #endif

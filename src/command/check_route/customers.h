@@ -14,12 +14,11 @@ struct customer_sample {
 };
 
 /* As sample_write. */
-enum status customer_write(const struct customer_sample *sample, struct buf *out,
-                           bool *form) MUST_CHECK;
+enum status customer_write(const struct customer_sample *sample, struct buf *out, bool *form);
 
 /* Appends the values that the sample has at these places, each with a line feed after it. Spaces
  * separate the places, and only those in the body count. */
 enum status customer_values(const struct customer_sample *sample, const char *places,
-                            struct buf *out) MUST_CHECK;
+                            struct buf *out);
 
 #endif

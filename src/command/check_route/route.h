@@ -56,23 +56,22 @@ struct reply {
     char text[EXCERPT_MAX + 80]; /* the status and the excerpt */
 };
 
-enum status route_open(struct command *c, const struct route_options *options,
-                       struct route *route) MUST_CHECK;
+enum status route_open(struct command *c, const struct route_options *options, struct route *route);
 void route_release(struct route *route);
 
 /* Sends count copies of the current event at once, with the current key. ST_REFUSED: one got no
  * response, or hookonce itself responded. */
 enum status route_send(struct route *route, enum route_request kind, int count,
-                       struct reply *replies) MUST_CHECK;
+                       struct reply *replies);
 
 /* Sends count further events at once, each with its own key. The last becomes the current one.
  * Errors as for route_send. */
-enum status route_send_different(struct route *route, int count, struct reply *replies) MUST_CHECK;
+enum status route_send_different(struct route *route, int count, struct reply *replies);
 
 /* Counts the next events, up to most, until one has no value at the places or shares one with an
  * earlier event. The count is 0 if places is NULL, and for a stored event. */
 enum status route_count_distinct(const struct route *route, const char *places, int most,
-                                 int *count) MUST_CHECK;
+                                 int *count);
 
 /* Returns the forward's limit, or 16 for a forward that sends one event at a time: its burst shows
  * what a higher limit would do. */
@@ -80,6 +79,6 @@ int route_burst_size(const struct route *route) MUST_CHECK;
 
 /* Sends count further events at once, each with its own key and a forced rollback.
  * Stops waiting when the route has been silent for much longer than any response has taken. */
-enum status route_burst(struct route *route, int count, struct reply *replies) MUST_CHECK;
+enum status route_burst(struct route *route, int count, struct reply *replies);
 
 #endif

@@ -113,8 +113,9 @@ static void test_sink(struct doctor *d, struct db *db, struct web *web,
         return;
     }
     check_sink(d, web, sink, &probe, error);
+    /* The result is already reported, also to a user who may not write to the database. */
     if (db != NULL && sink->forwarded != NULL)
-        forward_proof_store_test(db, sink->name, error[0] != '\0' ? error : NULL);
+        (void)forward_proof_store_test(db, sink->name, error[0] != '\0' ? error : NULL);
 }
 
 void doctor_sinks(struct doctor *d, struct db *db, const struct conf *conf)

@@ -29,7 +29,7 @@ bool exported_is_csv_header(const char *line) MUST_CHECK;
 
 /* Reports failures on stderr. ST_REFUSED: the item is damaged, or its event was purged. ST_USAGE:
  * the export has no payloads. ST_NOMEM. exported_release must follow in any case. */
-enum status exported_read(const struct export_item *item, struct exported *e) MUST_CHECK;
+enum status exported_read(const struct export_item *item, struct exported *e);
 void exported_release(struct exported *e);
 
 #endif

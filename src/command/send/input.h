@@ -28,10 +28,10 @@ struct input {
 
 /* Reads as much of the file ("-": stdin) as shows its kind. ST_USAGE: it is an export in CSV.
  * ST_IO, ST_NOMEM. input_release must follow in any case. */
-enum status input_open(const char *path, struct input *in) MUST_CHECK;
+enum status input_open(const char *path, struct input *in);
 void input_release(struct input *in);
 
 /* Waits for the next item of an export, which is valid until the next call. ST_IO, ST_NOMEM. */
-enum status input_next(struct input *in, struct export_item *item) MUST_CHECK;
+enum status input_next(struct input *in, struct export_item *item);
 
 #endif

@@ -18,21 +18,19 @@ struct live_route {
 
 /* Finds the forward to route->url in c->conf. Of several, it is the one that has the event. named:
  * the forward that the user has chosen, or NULL. */
-enum status live_route_find(const struct command *c, const char *named,
-                            struct live_route *route) MUST_CHECK;
+enum status live_route_find(const struct command *c, const char *named, struct live_route *route);
 
 /* Sets route->edited for a body from a file. JSON may differ in its layout. */
 enum status live_route_compare(const struct command *c, const char *body, size_t len,
-                               struct live_route *route) MUST_CHECK;
+                               struct live_route *route);
 
 /* Gives the trial the event's real key, unless the user has named another or edited the
  * event: its mark would make the route skip the real one. Asks at a terminal if
  * the route may apply the event, and records the request. Does nothing without route->sink. */
 enum status live_route_confirm(struct command *c, const struct live_route *route,
-                               struct trial_key *trial) MUST_CHECK;
+                               struct trial_key *trial);
 
 /* Only records the request, in the event's history and in the audit log. */
-enum status live_route_record(struct command *c, const struct live_route *route,
-                              bool real_key) MUST_CHECK;
+enum status live_route_record(struct command *c, const struct live_route *route, bool real_key);
 
 #endif

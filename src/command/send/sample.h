@@ -54,11 +54,11 @@ void sample_fill(struct json_object *event, const struct scheme_place *places, c
 
 /* Appends the body to be signed with the secret added, for a provider that sends it in the body.
  * ST_JSON, ST_NOMEM. */
-enum status sample_add_secret(const struct scheme_signing *signing, struct buf *out) MUST_CHECK;
+enum status sample_add_secret(const struct scheme_signing *signing, struct buf *out);
 
 /* The same for any text at the signature's place. */
 enum status sample_add_credential(const struct scheme_signing *signing, const struct buf *token,
-                                  struct buf *out) MUST_CHECK;
+                                  struct buf *out);
 
 /* Returns the body in which the provider sends an event: the event itself, or a list of one.
  * Takes ownership of the event. */
@@ -77,6 +77,6 @@ struct sample_event {
 
 /* Writes the event to out, which the caller releases. *form: out is a form. ST_USAGE: an override
  * does not fit, which is reported on stderr. ST_NOMEM. */
-enum status sample_write(const struct sample_event *e, struct buf *out, bool *form) MUST_CHECK;
+enum status sample_write(const struct sample_event *e, struct buf *out, bool *form);
 
 #endif

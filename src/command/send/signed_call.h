@@ -13,7 +13,7 @@ struct signed_call {
 void signed_call_init(struct signed_call *call);
 void signed_call_release(struct signed_call *call);
 /* Returns ST_NOMEM if a part is incomplete. */
-enum status signed_call_status(const struct signed_call *call) MUST_CHECK;
+enum status signed_call_status(const struct signed_call *call);
 /* Returns a web_call that points into call. */
 struct web_call signed_call_web(const struct signed_call *call, int timeout_ms) MUST_CHECK;
 

@@ -26,30 +26,30 @@ struct signer {
 /* Reads the secret, or for NULL the configuration. Reports failures on stderr. The caller calls
  * signer_release in any case. */
 enum status signer_init(struct signer *signer, const char *provider, const char *secret,
-                        const char *endpoint, const char *config) MUST_CHECK;
+                        const char *endpoint, const char *config);
 /* Like signer_init, for one provider: without a secret and an endpoint's name, takes the provider's
  * first endpoint. */
 enum status signer_of(struct signer *signer, const char *provider, const char *secret,
-                      const char *endpoint, const char *config) MUST_CHECK;
+                      const char *endpoint, const char *config);
 /* What a command line says about the signer. Any member may be NULL. */
 struct signer_options {
     const char *provider, *endpoint, *config;
     const char *secret; /* from signer_read_secret */
 };
 /* Appends the value of --secret: the secret itself, or what file:PATH or env:NAME holds. */
-enum status signer_read_secret(const char *written, struct buf *text) MUST_CHECK;
+enum status signer_read_secret(const char *written, struct buf *text);
 /* Like signer_init. */
-enum status signer_open(struct signer *signer, const struct signer_options *options) MUST_CHECK;
+enum status signer_open(struct signer *signer, const struct signer_options *options);
 /* The same for an event that another installation has received from a provider, at an endpoint. It
  * takes the provider's endpoint of that name, or else its first. A signature that only the provider
  * can make is no obstacle, because the event has one. ST_REFUSED: the options or the configuration
  * are for other providers. */
 enum status signer_for_export(struct signer *signer, const struct signer_options *options,
-                              const char *provider, const char *endpoint) MUST_CHECK;
+                              const char *provider, const char *endpoint);
 /* Fails, with the reason on stderr, if the endpoint has no secret to sign with. */
-enum status signer_check(const struct conf_endpoint *e) MUST_CHECK;
+enum status signer_check(const struct conf_endpoint *e);
 /* Loads a known provider's event format, without a secret. */
-enum status signer_shape(struct signer *signer, const char *provider) MUST_CHECK;
+enum status signer_shape(struct signer *signer, const char *provider);
 /* Warns about --id, --type and --time if the provider has no use for them. */
 void signer_warn_unused(const struct signer *signer, const struct command *c);
 void signer_release(struct signer *signer);
@@ -58,26 +58,25 @@ const char *signer_served_url(void);
 /* Writes the target to url: given, or else the endpoint's URL, at base_url or on this machine. url
  * must live as long as the signer, because some providers sign the URL. Reports on stderr if there
  * is neither. */
-enum status signer_target_url(struct signer *signer, const char *given, struct buf *url) MUST_CHECK;
+enum status signer_target_url(struct signer *signer, const char *given, struct buf *url);
 
 /* Returns the secrets that sign the key for a route, as key_secrets.h chooses them. */
 struct secrets signer_key_secrets(const struct signer *signer, const char *url) MUST_CHECK;
 
 /* Like scheme_sign, but writes the time in the provider's format. */
-enum status signer_sign(const struct scheme_signing *signing, struct buf *url,
-                        struct buf *lines) MUST_CHECK;
+enum status signer_sign(const struct scheme_signing *signing, struct buf *url, struct buf *lines);
 /* Signs a body, after adding the secret to it if the provider sends it there. trial: the key to
  * add; NULL: none. The caller releases out in any case. */
 enum status signer_request(const char *url, const struct scheme_signing *signing,
-                           struct trial_key *trial, struct signed_call *out) MUST_CHECK;
+                           struct trial_key *trial, struct signed_call *out);
 /* Signs a body and posts it. Returns ST_OK for any response; otherwise response->error has the
  * reason. line: as from signed_call_quote. The caller releases response->body. */
 enum status signer_post(struct web *web, const char *url, const struct scheme_signing *signing,
-                        struct web_response *response, char line[EXCERPT_MAX]) MUST_CHECK;
+                        struct web_response *response, char line[EXCERPT_MAX]);
 /* Like signer_post, but also prints the response, followed by what. ST_REFUSED: the status is
  * neither 200 nor 204. trial: the key to send and report; NULL: none. */
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
-                        struct trial_key *trial, const char *what) MUST_CHECK;
+                        struct trial_key *trial, const char *what);
 /* Warns on stderr if a file is not plain UTF-8 or is invalid JSON, which receivers reject. The file
  * is still sent unchanged, because the signature covers its exact bytes. Without must_be_json, only
  * a text that begins like JSON is checked as such. */

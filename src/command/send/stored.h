@@ -30,7 +30,7 @@ struct stored {
 
 /* Opens c->conf and c->db, and finds the event's endpoint. ST_REFUSED: there is no such event. */
 enum status stored_open(struct command *c, const struct stored_options *options,
-                        struct stored *out) MUST_CHECK;
+                        struct stored *out);
 
 /* Prepares an exported event for a URL, which is a route's or else that of the signer's endpoint.
  * out borrows all arguments. */
@@ -40,11 +40,11 @@ void stored_from_export(const struct stored_event *event, const struct signer *s
 /* Posts the request, and prints the response, followed by what. ST_REFUSED: the response is not a
  * success. */
 enum status stored_post(const struct stored *stored, const struct signed_call *request,
-                        const struct trial_key *trial, const char *what) MUST_CHECK;
+                        const struct trial_key *trial, const char *what);
 
 /* Builds the request, and sets trial->key. forged: its signatures are invalid, except the key's.
  * The caller releases out in any case. */
 enum status stored_request(const struct stored *stored, struct trial_key *trial, bool forged,
-                           struct signed_call *out) MUST_CHECK;
+                           struct signed_call *out);
 
 #endif

@@ -22,7 +22,7 @@ struct trial_key {
 };
 
 /* Sets trial->key. ST_INTERNAL, ST_NOMEM. */
-enum status trial_key_make(struct trial_key *trial, const char *event_id) MUST_CHECK;
+enum status trial_key_make(struct trial_key *trial, const char *event_id);
 
 /* Appends the id under which an endpoint would store the event of a request that is signed for url;
  * nothing if it would reject the request. */
@@ -34,7 +34,7 @@ void trial_key_event_type(const struct scheme_signing *signing, const char *url,
 
 /* Sets trial->key, and appends its headers to the header lines of such a request. */
 enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_signing *signing,
-                                  const char *url, struct buf *lines) MUST_CHECK;
+                                  const char *url, struct buf *lines);
 
 /* Says on stderr whether the response confirms the key, unless it comes from hookonce itself.
  * After a 403, says which secret must sign the key. */

@@ -7,6 +7,6 @@
 
 /* Sends a body of at least so many bytes to the command's URL, or else to an endpoint at base_url,
  * and prints the result. Returns ST_OK if hookonce has responded. */
-enum status unsigned_test(const struct command *c, size_t bytes) MUST_CHECK;
+enum status unsigned_test(const struct command *c, size_t bytes);
 
 #endif

@@ -27,12 +27,12 @@ struct endpoints {
 /* All functions report their failures. */
 
 /* Validates the providers, their forwards and once. */
-enum status endpoints_check(const struct endpoints *endpoints) MUST_CHECK;
+enum status endpoints_check(const struct endpoints *endpoints);
 /* Reads the values of --secret. */
-enum status endpoints_read_secrets(struct endpoints *endpoints) MUST_CHECK;
+enum status endpoints_read_secrets(struct endpoints *endpoints);
 /* Generates the other secrets, and writes ENDPOINT_CONF and the files that it names. */
 enum status endpoints_write(const struct state *state, struct endpoints *endpoints,
-                            const char *base_url) MUST_CHECK;
+                            const char *base_url);
 /* Wipes the secrets. */
 void endpoints_release(struct endpoints *endpoints);
 

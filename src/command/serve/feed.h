@@ -20,7 +20,7 @@ struct feed {
 };
 
 /* Opens the pipe for the life of the process. Reports a failure. */
-enum status feed_open(struct feed *feed) MUST_CHECK;
+enum status feed_open(struct feed *feed);
 /* Prints the complete lines that the pipe holds now: requests and attempts on standard output, and
  * anything else on standard error. */
 void feed_relay(struct feed *feed);

@@ -18,8 +18,7 @@ struct logins {
 };
 
 /* path is an htpasswd file, or NULL for one generated login. */
-enum status logins_prepare(const struct state *state, struct logins *logins,
-                           const char *path) MUST_CHECK;
+enum status logins_prepare(const struct state *state, struct logins *logins, const char *path);
 /* Renews the copy if its file has changed. Nobody can log in while that file is unreadable. */
 void logins_refresh(const struct state *state, struct logins *logins);
 

@@ -9,11 +9,9 @@
 /* Finds or creates the project's state directory, for state_open. config is the
  * user's own configuration; if it is NULL, one is generated, for the database of --database or
  * else the private one. */
-enum status owner_choose_state(struct state *state, const char *config,
-                               const char *database) MUST_CHECK;
+enum status owner_choose_state(struct state *state, const char *config, const char *database);
 /* Fails if another project's running serve forwards to one of the configuration's URLs. Otherwise
  * records the configuration, whose absolute path is given, as the state's latest. */
-enum status owner_accept_conf(const struct state *state, const struct conf *conf,
-                              const char *path) MUST_CHECK;
+enum status owner_accept_conf(const struct state *state, const struct conf *conf, const char *path);
 
 #endif

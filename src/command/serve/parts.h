@@ -43,7 +43,7 @@ struct parts {
 };
 
 /* Also installs the handlers of stop.h. Reports a failure. */
-enum status parts_open(struct parts *parts, const struct state *state) MUST_CHECK;
+enum status parts_open(struct parts *parts, const struct state *state);
 /* Adds a copy of a part, which it returns, and starts it if it is due. */
 struct part *parts_add(struct parts *parts, const struct part *part);
 /* Waits up to timeout_ms for something to happen, and handles it. Returns false if serve must stop.

@@ -28,7 +28,7 @@ struct serve {
 };
 
 /* Starts the parts, and returns when the port is open. ST_REFUSED: parts_step returned false. */
-enum status serve_start(struct serve *s) MUST_CHECK;
+enum status serve_start(struct serve *s);
 /* Returns when serve must stop. */
 void serve_supervise(struct serve *s);
 

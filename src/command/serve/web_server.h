@@ -17,11 +17,11 @@ struct web_server {
 
 /* Finds lighttpd and reserves the port on 127.0.0.1; 0 chooses a free one. more is the value of
  * --listen, or NULL. */
-enum status web_server_bind(struct web_server *web, int port, const char *more) MUST_CHECK;
+enum status web_server_bind(struct web_server *web, int port, const char *more);
 /* Writes the configuration and opens the FastCGI sockets. */
-enum status web_server_prepare(const struct state *state, struct web_server *web) MUST_CHECK;
+enum status web_server_prepare(const struct state *state, struct web_server *web);
 /* Begins to accept connections on the reserved addresses. */
-enum status web_server_listen(const struct web_server *web) MUST_CHECK;
+enum status web_server_listen(const struct web_server *web);
 /* Closes this process's copies of those sockets, so that the port closes when lighttpd stops. */
 void web_server_hand_over(const struct web_server *web);
 

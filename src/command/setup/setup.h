@@ -75,33 +75,33 @@ void setup_report(const char *mark, const char *format, ...) PRINTF_LIKE(2, 3);
 void setup_step(int *steps, const char *format, ...) PRINTF_LIKE(2, 3);
 
 /* Runs a program, without a shell. ST_REFUSED: it failed. */
-enum status setup_run_program(const char *const *argv) MUST_CHECK;
+enum status setup_run_program(const char *const *argv);
 /* Runs hookonce doctor. A repeated setup leaves out the checks that pass. ST_REFUSED: one failed.
  */
-enum status setup_run_doctor(const struct setup *s) MUST_CHECK;
+enum status setup_run_doctor(const struct setup *s);
 
 /* Creates the system user that the programs run as, unless it exists. */
-enum status setup_user(const struct setup *s) MUST_CHECK;
+enum status setup_user(const struct setup *s);
 /* Returns whether that user is the one for whom SINK_SERVICE_HOME is meant. */
 bool setup_is_service_user(const struct setup *s) MUST_CHECK;
 /* Creates that directory for the service's user, unless it exists. Only warns if it cannot. */
 void setup_home(const struct setup *s);
 
 /* Decides between FastCGI and plain CGI, by the options or else as the installation has it. */
-enum status setup_choose_interface(struct setup *s, bool cgi, bool fastcgi) MUST_CHECK;
+enum status setup_choose_interface(struct setup *s, bool cgi, bool fastcgi);
 /* Once s->server is known: checks that it suits that decision, and changes s->user to suit it. */
-enum status setup_fit_interface(struct setup *s) MUST_CHECK;
+enum status setup_fit_interface(struct setup *s);
 /* Under systemd, these turn the jobs of the cron file on, and off in favour of the units. */
-enum status setup_jobs_to_cron(const struct setup *s) MUST_CHECK;
-enum status setup_jobs_to_units(const struct setup *s) MUST_CHECK;
+enum status setup_jobs_to_cron(const struct setup *s);
+enum status setup_jobs_to_units(const struct setup *s);
 
 /* Returns the endpoint's preset, or preset_custom if it has none. */
 const struct preset *setup_preset_of(const struct conf_endpoint *e) MUST_CHECK;
 /* Selects an endpoint of the existing configuration to be extended. */
-enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e) MUST_CHECK;
+enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e);
 /* Selects the endpoint on s->path, if there is one. Rejects input that would change a different
  * endpoint than it describes. named: the user chose s->name. */
-enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool named) MUST_CHECK;
+enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool named);
 /* Returns the preset's lines that the user must complete, or "". With a rule, url is not among
  * them, because it is the route's. */
 const char *setup_lines_to_complete(const struct setup *s) MUST_CHECK;
@@ -109,7 +109,7 @@ const char *setup_lines_to_complete(const struct setup *s) MUST_CHECK;
 bool setup_has_secret(const struct setup *s) MUST_CHECK;
 
 /* Fails if the existing endpoint could not use the given secret. */
-enum status setup_check_secret(const struct setup *s) MUST_CHECK;
+enum status setup_check_secret(const struct setup *s);
 /* Return whether the input has a secret, or a forward's URL, that the existing endpoint lacks. */
 bool setup_has_new_secret(const struct setup *s) MUST_CHECK;
 bool setup_has_new_url(const struct setup *s) MUST_CHECK;
@@ -129,49 +129,49 @@ void setup_suggest_second(const struct setup *s, const struct conf *conf,
                           struct setup_second *second);
 /* Prints the commands that change the endpoint and that add one. Returns ST_USAGE. */
 enum status setup_print_choices(const struct command *c, const struct setup *s,
-                                const struct conf *conf) MUST_CHECK;
+                                const struct conf *conf);
 
 /* Reads the existing configuration, which the caller frees. Leaves *conf alone if there is none. */
-enum status setup_load_conf(const struct setup *s, struct conf **conf) MUST_CHECK;
+enum status setup_load_conf(const struct setup *s, struct conf **conf);
 /* Writes the secret and the configuration. Writes no configuration that hookonce could not read. */
-enum status setup_files(const struct setup *s) MUST_CHECK;
+enum status setup_files(const struct setup *s);
 
 /* Writes the path of a file beside the configuration, with a suffix in place of "conf". */
 void setup_path_beside(const struct setup *s, const char *suffix, char path[CONF_PATH_MAX]);
 /* Writes the path of the endpoint's secret, which is such a file. */
 void setup_secret_path(const struct setup *s, char path[CONF_PATH_MAX]);
 /* Finds the secret's file to write, so that a symbolic link is kept. */
-enum status setup_follow_link(const char *path, char target[PATH_MAX]) MUST_CHECK;
+enum status setup_follow_link(const char *path, char target[PATH_MAX]);
 /* Copies a secret's file that is about to be replaced to NAME.old-N.secret, and says so. */
-enum status setup_keep_old_secret(const struct setup *s, const char *path) MUST_CHECK;
+enum status setup_keep_old_secret(const struct setup *s, const char *path);
 /* Returns the length of a text's first lines, which end in LF, CRLF or CR. */
 size_t setup_lines_length(const char *text, int lines) MUST_CHECK;
 /* Inserts a global key at the top of the configuration, below a first line that is a comment. */
-enum status setup_add_global(const struct setup *s, const char *key, const char *value) MUST_CHECK;
+enum status setup_add_global(const struct setup *s, const char *key, const char *value);
 
 /* Generates the key application_secret, if the input has a forward that would use it. */
-enum status setup_application_secret(const struct setup *s) MUST_CHECK;
+enum status setup_application_secret(const struct setup *s);
 
 /* Adds the key drain to the configuration. */
-enum status setup_drain(const struct setup *s) MUST_CHECK;
+enum status setup_drain(const struct setup *s);
 /* Removes that line again, if it still has setup's value. */
-enum status setup_remove_drain(const struct setup *s) MUST_CHECK;
+enum status setup_remove_drain(const struct setup *s);
 /* Sends the log to syslog, because a web server loses most of what a CGI program logs. */
-enum status setup_syslog(const struct setup *s) MUST_CHECK;
+enum status setup_syslog(const struct setup *s);
 
 /* Chooses a separate schema for a new inbox if the database has other tables, and the session names
  * no schema. chosen is "" otherwise, and after a warning that the role may not create one. */
-enum status setup_choose_schema(struct db *db, char chosen[SETUP_SCHEMA_MAX]) MUST_CHECK;
+enum status setup_choose_schema(struct db *db, char chosen[SETUP_SCHEMA_MAX]);
 /* Adds the key schema to the existing configuration. */
-enum status setup_add_schema(const struct setup *s, const char *schema) MUST_CHECK;
+enum status setup_add_schema(const struct setup *s, const char *schema);
 /* Prints that the configuration has got the chosen schema, and why. */
 void setup_print_schema(const struct setup *s, const char *schema);
 
 /* Warns of each application's role whose pg_dump fails, because it cannot read the inbox. */
-enum status setup_warn_of_dump(struct db *db) MUST_CHECK;
+enum status setup_warn_of_dump(struct db *db);
 
 /* Fails if the input names another database or schema than conf, which may be NULL. */
-enum status setup_check_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
+enum status setup_check_database(const struct setup *s, const struct conf *conf);
 
 /* What setup_database has decided from the database. */
 struct setup_inbox {
@@ -181,17 +181,17 @@ struct setup_inbox {
 /* Creates the tables and, for root on a local server, also the role, the database and the
  * privileges. Uses the database of conf, or of s if conf is NULL. */
 enum status setup_database(const struct setup *s, const struct conf *conf,
-                           struct setup_inbox *inbox) MUST_CHECK;
+                           struct setup_inbox *inbox);
 
 /* After a change to plain CGI: tells the health check that the services have stopped for good. */
-enum status setup_retire_daemons(const struct setup *s, const struct conf *conf) MUST_CHECK;
+enum status setup_retire_daemons(const struct setup *s, const struct conf *conf);
 /* After a change to FastCGI: takes the privileges of hookonce's role from the web server's. */
-enum status setup_release_web_role(const struct setup *s, const struct conf *conf) MUST_CHECK;
+enum status setup_release_web_role(const struct setup *s, const struct conf *conf);
 
 /* For root and a new configuration. The first fails if s->database names a file by a path that
  * leads the services elsewhere, and the second if s->user cannot connect with it. */
-enum status setup_check_paths(const struct setup *s) MUST_CHECK;
-enum status setup_check_access(const struct setup *s) MUST_CHECK;
+enum status setup_check_paths(const struct setup *s);
+enum status setup_check_access(const struct setup *s);
 
 /* Returns whether the database is on a local server that runs, but does not start at boot. */
 bool setup_database_is_disabled(const struct setup *s, const struct conf *conf) MUST_CHECK;
@@ -199,28 +199,28 @@ bool setup_database_is_disabled(const struct setup *s, const struct conf *conf) 
 bool setup_has_dispatcher(const struct setup *s, const struct conf *conf) MUST_CHECK;
 /* Checks that the database server responds, so that no secret is typed in vain. Root starts a local
  * server that was installed but never enabled. */
-enum status setup_reach_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
+enum status setup_reach_database(const struct setup *s, const struct conf *conf);
 
 /* Adds s->login to WEB_USERS with a generated password, which it prints. */
-enum status setup_login(const struct setup *s) MUST_CHECK;
+enum status setup_login(const struct setup *s);
 /* Makes s->login the dashboard's operator, unless the configuration names operators. */
-enum status setup_operator(const struct setup *s) MUST_CHECK;
+enum status setup_operator(const struct setup *s);
 
 /* Prepares the web server's snippets with the URLs of all endpoints, and writes nothing. Fails if
  * hookonce would shadow a site's route, or forward to itself. */
-enum status setup_claim_urls(struct setup *s, const struct conf *conf) MUST_CHECK;
+enum status setup_claim_urls(struct setup *s, const struct conf *conf);
 /* Returns whether the snippet passes the path to the responder. */
 bool setup_routes(const struct setup *s, const char *path) MUST_CHECK;
 /* Returns whether the server uses the snippet, because it is enabled or a site includes it. */
 bool setup_is_in_use(const struct setup *s, const struct snippet *snippet) MUST_CHECK;
 const char *setup_dashboard_path(const struct setup *s) MUST_CHECK;
 /* Writes the web server's snippets, if it has a directory for them. */
-enum status setup_web(const struct setup *s) MUST_CHECK;
+enum status setup_web(const struct setup *s);
 
 /* Writes the group that the web server runs as, or WEB_GROUP if that is unknown, and returns it. */
 const char *setup_web_group(const struct setup *s, char name[USER_NAME_MAX]);
 /* Under systemd, gives the sockets and the logins to the web server's group. */
-enum status setup_socket_group(const struct setup *s) MUST_CHECK;
+enum status setup_socket_group(const struct setup *s);
 /* Returns whether a socket is open with another group than its unit now names. */
 bool setup_sockets_are_outdated(void) MUST_CHECK;
 /* Returns whether a socket's unit has failed, and writes a message with the fix. */
@@ -234,36 +234,33 @@ bool setup_uses_cron(const struct setup *s) MUST_CHECK;
 bool setup_lacks_packages(const struct setup *s, char names[SETUP_PACKAGES_MAX]) MUST_CHECK;
 /* Writes the init script and the cron jobs, unless they exist. With the run scripts, writes only
  * the cron jobs that those leave undone. Plain CGI has no init script. */
-enum status setup_scripts(const struct setup *s) MUST_CHECK;
+enum status setup_scripts(const struct setup *s);
 /* Returns whether the administrator's supervisor runs hookonce with the shipped run scripts. */
 bool setup_uses_run_scripts(const struct setup *s) MUST_CHECK;
 /* Replaces the previous user with s->user in the init script and the cron jobs. */
-enum status setup_rename_user(const struct setup *s, const char *previous) MUST_CHECK;
+enum status setup_rename_user(const struct setup *s, const char *previous);
 
 /* Returns whether --user names another user than the installation has, and writes that one. */
 bool setup_previous_user(const struct setup *s, char name[USER_NAME_MAX]) MUST_CHECK;
 /* Fails if the services cannot move to s->user. Call it before that user is created. */
-enum status setup_check_new_user(const struct setup *s) MUST_CHECK;
+enum status setup_check_new_user(const struct setup *s);
 /* Fails if s->user would lack a secret or the database after a move. Changes nothing. */
-enum status setup_check_move(const struct setup *s, const struct conf *conf,
-                             const char *previous) MUST_CHECK;
+enum status setup_check_move(const struct setup *s, const struct conf *conf, const char *previous);
 /* Gives the previous user's files and state to s->user. Only responders and the
  * dashboard may run meanwhile: they keep the configuration that they have read. */
-enum status setup_move(const struct setup *s, const struct conf *conf,
-                       const char *previous) MUST_CHECK;
+enum status setup_move(const struct setup *s, const struct conf *conf, const char *previous);
 /* Gives s->user the files that the previous user's responders have spooled during the move. */
-enum status setup_move_again(const struct setup *s, const struct conf *conf,
-                             const char *previous) MUST_CHECK;
+enum status setup_move_again(const struct setup *s, const struct conf *conf, const char *previous);
 /* Checks and makes the move that --user asks for, if any, for run scripts that are stopped. */
-enum status setup_move_supervised(const struct setup *s, const struct conf *conf) MUST_CHECK;
+enum status setup_move_supervised(const struct setup *s, const struct conf *conf);
 
 /* Returns why setup cannot manage the services, as what it needs, such as "root"; NULL: it can. */
 const char *setup_start_obstacle(const struct setup *s) MUST_CHECK;
 /* Starts the services, tests and reloads the web server, and runs doctor. */
-enum status setup_start(const struct setup *s) MUST_CHECK;
+enum status setup_start(const struct setup *s);
 /* Gives the user of --user to systemd's units, if there are any, and starts or stops none. A timer,
  * such as that of reconcile, may be enabled beside the run scripts or plain CGI. */
-enum status setup_name_user_in_units(const struct setup *s) MUST_CHECK;
+enum status setup_name_user_in_units(const struct setup *s);
 
 /* Returns the command that enables the web server's modules for the snippets, or NULL. */
 const char *setup_modules_command(const struct setup *s) MUST_CHECK;
@@ -283,14 +280,13 @@ bool setup_group_is_shared(const struct setup *s, const char *user) MUST_CHECK;
 
 /* A new file gets this mode and group; -1 is the process's. Its directory may be missing. */
 enum status setup_write(const struct setup *s, const char *path, const struct buf *text,
-                        gid_t group, mode_t mode) MUST_CHECK;
+                        gid_t group, mode_t mode);
 /* A new file is world-readable. */
-enum status setup_write_public(const struct setup *s, const char *path,
-                               const struct buf *text) MUST_CHECK;
+enum status setup_write_public(const struct setup *s, const char *path, const struct buf *text);
 /* Writes the configuration, which keeps its readers. A new one is private to s->user. */
-enum status setup_write_conf(const struct setup *s, const struct buf *text) MUST_CHECK;
+enum status setup_write_conf(const struct setup *s, const struct buf *text);
 /* The file gets the readers of model, or else of the configuration, but is never world-readable. */
 enum status setup_write_secret(const struct setup *s, const char *path, const char *model,
-                               const struct buf *text) MUST_CHECK;
+                               const struct buf *text);
 
 #endif

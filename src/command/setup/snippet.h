@@ -28,16 +28,15 @@ struct snippet {
  * pattern, with one open group. The Debian package installs a copy of the example, which counts as
  * new unless in_use. Reports failures. The caller releases snippet->text in any case. */
 enum status snippet_load(struct snippet *snippet, const struct web_server *server,
-                         const struct web_snippet *kind, const char *start, bool in_use) MUST_CHECK;
+                         const struct web_snippet *kind, const char *start, bool in_use);
 
 /* Gives the snippet the text of another kind for the same file, with the same pattern. Reports a
  * file with a directive that its present kind does not have, because that would be lost. */
 enum status snippet_convert(struct snippet *snippet, const struct web_server *server,
-                            const struct web_snippet *kind) MUST_CHECK;
+                            const struct web_snippet *kind);
 
 /* Replaces every occurrence in the text of the shipped file path. Reports a text that has none. */
-enum status snippet_edit(struct buf *text, const char *from, const char *to,
-                         const char *path) MUST_CHECK;
+enum status snippet_edit(struct buf *text, const char *from, const char *to, const char *path);
 
 /* Returns whether the snippet has a pattern that lacks the path. */
 bool snippet_lacks(const struct snippet *snippet, const char *path) MUST_CHECK;

@@ -41,10 +41,10 @@ struct db *job_session(const struct job *job) MUST_CHECK;
 
 /* Run the job's queues, or only that of its messages, as queue_run does. Database errors are
  * reported. */
-enum status job_run(struct job *job) MUST_CHECK;
+enum status job_run(struct job *job);
 enum status job_send_messages(struct job *job);
 /* Makes the queue of messages for one loop, which takes over the attempts of the previous one. */
-enum status job_message_queue(struct job *job, struct queue *queue) MUST_CHECK;
+enum status job_message_queue(struct job *job, struct queue *queue);
 /* Returns whether attempts are in flight: during a loop, or after one that a reload has ended. */
 bool job_is_sending(const struct job *job) MUST_CHECK;
 /* Completes such attempts, and frees the dispatcher and the pool. */

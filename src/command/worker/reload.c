@@ -325,7 +325,7 @@ static void wait_for_sinks(struct reload *r)
     log_say("nothing to send: waiting for a forward or another destination in %s",
             job->conf->source);
     if (job_is_sending(job))
-        job_send_messages(job); /* a daemon outlasts a failure of the database */
+        (void)job_send_messages(job); /* a daemon outlasts a failure of the database */
     while (!stop_requested() && clock_left(job->until_ms) > 0 && !reload_has_change(r)) {
         db_close(job->db);
         stop_wait(-1, CHECK_MS);

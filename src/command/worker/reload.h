@@ -26,6 +26,6 @@ bool reload_keeps_inbox(const struct reload *r) MUST_CHECK;
 bool reload_apply(struct reload *r);
 
 /* Runs a copy of the job, across reloads, until it ends. Returns as job_run does. */
-enum status reload_run(const struct job *first) MUST_CHECK;
+enum status reload_run(const struct job *first);
 
 #endif

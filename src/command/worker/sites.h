@@ -6,6 +6,6 @@
 #include "job.h"
 
 /* job has no configuration. A drain returns the worst status of the sites. */
-enum status worker_sites_run(const struct job *job, const char *directory, int jobs) MUST_CHECK;
+enum status worker_sites_run(const struct job *job, const char *directory, int jobs);
 
 #endif

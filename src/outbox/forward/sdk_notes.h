@@ -36,15 +36,14 @@ struct sdk_notes {
 };
 
 /* Reads what is stored, also by other dispatchers. notes is indexed like the sinks of conf. */
-enum status sdk_notes_load(struct sdk_notes *notes, struct db *db,
-                           const struct conf *conf) MUST_CHECK;
+enum status sdk_notes_load(struct sdk_notes *notes, struct db *db, const struct conf *conf);
 
 /* Takes note of an ended attempt's confirmation, if it has one. all: like notes above. */
 void sdk_notes_add(struct sdk_notes *all, const struct conf *conf, const struct attempt *a);
 
 /* Sets the facts about their sinks in the attempts of a list. notes as above. */
 enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struct conf *conf,
-                             struct attempt *list) MUST_CHECK;
+                             struct attempt *list);
 
 /* Stores the notes, if there are any. Unless this is the last call, they wait for a few seconds
  * after the previous write, because a sink's servers may have different libraries. The kind of

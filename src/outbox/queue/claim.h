@@ -43,6 +43,6 @@ void sink_claim_rewind(struct sink_claim *claim);
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const char *forwards,
                              const struct attempt *held, struct sink_claim *claims,
-                             struct db_rows **rows) MUST_CHECK;
+                             struct db_rows **rows);
 
 #endif

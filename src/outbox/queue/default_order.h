@@ -17,6 +17,6 @@
 
 /* Takes up to ADMISSION_BATCH such forwards of each sink out of their aggregates, and adds their
  * number to *count. The next admission gives those aggregates new heads. */
-enum status default_order_unblock(struct db *db, const struct conf *conf, int *count) MUST_CHECK;
+enum status default_order_unblock(struct db *db, const struct conf *conf, int *count);
 
 #endif

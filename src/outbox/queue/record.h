@@ -15,13 +15,13 @@
  * that error instead; if it times out, it stays pending. Fails only if the database as a whole
  * does. */
 enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
-                              struct attempt *list) MUST_CHECK;
+                              struct attempt *list);
 
 /* Throttles an attempt's destination, or marks it as gone, as attempt_hold_seconds says. */
-enum status sink_queue_hold(struct db *db, const struct attempt *a) MUST_CHECK;
+enum status sink_queue_hold(struct db *db, const struct attempt *a);
 
 /* Dead-letters the deliveries to conf's sinks that have no attempt left; *dead counts them. */
 enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,
-                             const struct conf *conf, int *dead) MUST_CHECK;
+                             const struct conf *conf, int *dead);
 
 #endif

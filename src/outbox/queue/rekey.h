@@ -21,11 +21,10 @@
  * sink that is no forward, or whose configuration has an error. */
 const char *rekey_order_of(const struct conf_sink *sink) MUST_CHECK;
 /* Writes {sink: that value} for all sinks that have one. The caller releases out. ST_NOMEM. */
-enum status rekey_list_orders(const struct conf *conf, struct buf *out) MUST_CHECK;
+enum status rekey_list_orders(const struct conf *conf, struct buf *out);
 
 /* Rekeys up to ADMISSION_BATCH stale forwards of a sink, and adds their number to *count.
  * began: the clock_ms at which the dispatcher got its configuration. */
-enum status rekey_next(struct db *db, const struct conf_sink *sink, int64_t began,
-                       int *count) MUST_CHECK;
+enum status rekey_next(struct db *db, const struct conf_sink *sink, int64_t began, int *count);
 
 #endif

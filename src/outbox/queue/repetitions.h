@@ -12,6 +12,6 @@
 
 /* Resends the delivered forwards whose events were repeated afterwards. Runs no statement unless a
  * forward's preset has repeats_until_settled. */
-enum status repetitions_resend(struct db *db, const struct conf *conf) MUST_CHECK;
+enum status repetitions_resend(struct db *db, const struct conf *conf);
 
 #endif

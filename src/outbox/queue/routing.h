@@ -20,22 +20,21 @@ int64_t routing_hash(const struct conf *conf);
 /* Routes up to ROUTING_BATCH new messages, oldest first; *count says how many. forwards: as for
  * sink_queue_claim. */
 enum status routing_next(struct db *db, const struct conf *conf, const char *forwards,
-                         struct routing_cursor *cursor, int *count) MUST_CHECK;
+                         struct routing_cursor *cursor, int *count);
 #define ADMISSION_BATCH 250
 /* Gives up to ADMISSION_BATCH new deliveries their place in the order, and as many aggregates that
  * have lost their head a new one. *count says how many were decided. orders: from
  * rekey_list_orders. If some of those sinks have stale forwards, it decides nothing, and appends
  * their names to stale, separated by spaces. */
-enum status routing_admit(struct db *db, const char *orders, int *count,
-                          struct buf *stale) MUST_CHECK;
+enum status routing_admit(struct db *db, const char *orders, int *count, struct buf *stale);
 /* Keeps the messages that have waited over a day for their routing from the sinks that no
  * dispatcher has had before. Must succeed before routing_next and sink_state_store_routes. */
-enum status routing_exclude_new_sinks(struct db *db, const struct conf *conf) MUST_CHECK;
+enum status routing_exclude_new_sinks(struct db *db, const struct conf *conf);
 /* Has unsent messages routed again, and adds them to *count, if they were routed under other sinks
  * or filters. That withholds deliveries, but removes none, and adds some to the last day's
  * messages. */
-enum status routing_refresh(struct db *db, const struct conf *conf, int *count) MUST_CHECK;
+enum status routing_refresh(struct db *db, const struct conf *conf, int *count);
 /* Makes the last day's messages due that no sink took, if conf has a sink for them. */
-enum status routing_adopt(struct db *db, const struct conf *conf) MUST_CHECK;
+enum status routing_adopt(struct db *db, const struct conf *conf);
 
 #endif

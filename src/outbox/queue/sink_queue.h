@@ -14,23 +14,23 @@ extern const struct db_limits sink_queue_limits;
 /* Runs a few statements in one transaction with those limits. Unless rows is NULL, it gets the last
  * statement's result, which the caller frees. */
 enum status sink_queue_batch(struct db *db, const struct db_statement *statements, int count,
-                             struct db_rows **rows) MUST_CHECK;
+                             struct db_rows **rows);
 /* Runs one statement with only their time limits, so that it is planned as in any session. This is
  * for a statement that is rare or finds its rows by key, and can fire a site's triggers. */
 enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
-                             struct db_rows **rows) MUST_CHECK;
+                             struct db_rows **rows);
 /* Runs a statement that writes nothing that must last, with sink_queue_limits. */
 enum status sink_queue_read(struct db *db, const char *sql, const struct db_params *params,
-                            struct db_rows **rows) MUST_CHECK;
+                            struct db_rows **rows);
 /* Runs a statement with sink_queue_limits, and adds its first value to *count. */
 enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,
-                             int *count) MUST_CHECK;
+                             int *count);
 /* Repeats such a statement while it counts SINK_QUEUE_BATCH rows. Sets the deadline each time. */
 #define SINK_QUEUE_BATCH 1000
 enum status sink_queue_repeat(struct db *db, const char *sql, const struct db_params *params,
-                              int *count) MUST_CHECK;
+                              int *count);
 
 /* Changes nothing. ST_DB_SCHEMA: the role may not use the queues. */
-enum status sink_queue_check_privileges(struct db *db) MUST_CHECK;
+enum status sink_queue_check_privileges(struct db *db);
 
 #endif

@@ -18,6 +18,6 @@ int sink_rate_burst(const struct conf_rate *rate);
 
 /* Takes up to wanted permits for a sink that has a rate. With 0 it only reports the next one. */
 enum status sink_rate_take(struct db *db, const struct conf_sink *sink, int wanted,
-                           struct sink_permits *permits) MUST_CHECK;
+                           struct sink_permits *permits);
 
 #endif

@@ -9,6 +9,6 @@
 #include "postgres/db.h"
 
 /* Examines the sinks whose text has changed. Their rows must exist (sink_state_store_routes). */
-enum status text_history_examine(struct db *db, const struct conf *conf) MUST_CHECK;
+enum status text_history_examine(struct db *db, const struct conf *conf);
 
 #endif

@@ -16,10 +16,10 @@ enum envelope_source {
 /* Sets id, older_id, type, lacks_id and lacks_type from the event's members payload, received and
  * request. ST_NOMEM. */
 enum status envelope_read(const struct verified *verified, enum envelope_source source,
-                          struct event *event) MUST_CHECK;
+                          struct event *event);
 
 /* Sets *needs to whether a request can get its id or its type only from a member of the body.
  * ST_NOMEM. */
-enum status envelope_needs_member(const struct verified *verified, bool *needs) MUST_CHECK;
+enum status envelope_needs_member(const struct verified *verified, bool *needs);
 
 #endif

@@ -20,7 +20,7 @@ const char *form_body_charset(const char *content_type, const char *otherwise) M
 /* Parses a body, which must outlive the form; form_release must follow in any case. ST_FORM,
  * ST_NOMEM. */
 enum status form_body_parse(const struct scheme *scheme, const char *content_type, const char *body,
-                            size_t len, struct form *form) MUST_CHECK;
+                            size_t len, struct form *form);
 /* Returns the field that holds the event in JSON, NULL if there is none. */
 const struct form_field *form_body_event(const struct form *form, const struct scheme *scheme);
 

@@ -56,7 +56,7 @@ struct unverified {
 /* Opens a body into a zeroed struct; unverified_release must follow in any case. form_type: the
  * Content-Type of a form, else NULL. ST_JSON, ST_JSON_DEPTH, ST_JSON_OBJECT, ST_FORM, ST_NOMEM. */
 enum status unverified_open(const struct scheme *scheme, const char *form_type, const char *body,
-                            size_t len, struct unverified *u) MUST_CHECK;
+                            size_t len, struct unverified *u);
 void unverified_release(struct unverified *u);
 
 #endif

@@ -10,6 +10,6 @@
 /* ST_SIG_FORGED only if the token's key is known, or the provider has just confirmed that it has no
  * such key. Otherwise the provider must retry: ST_KEYS if fetching fails, ST_KEYS_LIMIT if the
  * quota is used up. ST_NOMEM, ST_INTERNAL. */
-enum status key_fetch_verify(const struct jwt_request *r, const struct jwt *jwt) MUST_CHECK;
+enum status key_fetch_verify(const struct jwt_request *r, const struct jwt *jwt);
 
 #endif

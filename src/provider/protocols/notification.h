@@ -18,7 +18,7 @@ struct notification {
 /* Reads a body into a zeroed struct; notification_release must follow in any case.
  * ST_SIG_MALFORMED, with the reason in detail: it is not a notification. ST_NOMEM. */
 enum status notification_read(const struct gateway *gateway, const struct place_body *body,
-                              struct notification *n, char detail[SCHEME_DETAIL_MAX]) MUST_CHECK;
+                              struct notification *n, char detail[SCHEME_DETAIL_MAX]);
 void notification_release(struct notification *n);
 
 #endif

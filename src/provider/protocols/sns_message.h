@@ -18,7 +18,7 @@ struct sns_message {
 bool sns_topic_host(const char *arn, size_t len, char host[SNS_HOST_MAX]) MUST_CHECK;
 
 /* Reads checked JSON. ST_SIG_MISSING, ST_SIG_MALFORMED, ST_NOMEM. Release in any case. */
-enum status sns_message_read(const char *json, struct sns_message *m) MUST_CHECK;
+enum status sns_message_read(const char *json, struct sns_message *m);
 void sns_message_release(struct sns_message *m);
 
 #endif

@@ -16,12 +16,12 @@ struct resign_body {
  * of original.h, or NULL. Errors as in resign. */
 enum status resign_body(const struct scheme_policy *policy, const struct stored_event *event,
                         const char *type, struct json_object *original, int attempt,
-                        struct resign_body *body) MUST_CHECK;
+                        struct resign_body *body);
 
 /* The same for a CloudEvent that arrived in binary mode.
  * The content type is empty if the event had none. */
 enum status resign_binary_event(const struct stored_event *event, const char *type,
-                                struct resign_body *body) MUST_CHECK;
+                                struct resign_body *body);
 
 /* Returns the Content-Type if the body is a form, else NULL. */
 const char *resign_form_type(const struct resign_body *body) MUST_CHECK;

@@ -9,6 +9,6 @@
 /* attempt: counted from 1. A body that lacks the timestamp or the signature stays as it is.
  * ST_NOMEM, ST_TOO_LARGE, ST_INTERNAL. */
 enum status resign_in_body(const struct scheme_policy *policy, int attempt,
-                           struct resign_body *body) MUST_CHECK;
+                           struct resign_body *body);
 
 #endif

@@ -39,33 +39,31 @@ void scheme_content_release(struct scheme_content *content);
  * the signature's header, or its layout. body is NULL when signing a gateway's header. */
 enum status content_open(struct scheme_content *content, const struct scheme *scheme,
                          const struct place_body *body, const char *header,
-                         char detail[SCHEME_DETAIL_MAX]) MUST_CHECK;
+                         char detail[SCHEME_DETAIL_MAX]);
 /* Fills in what depends on the secret. ST_SIG_FORGED: the secret does not fit. ST_NOMEM,
  * ST_INTERNAL. */
 enum status content_secret(struct scheme_content *content, const struct scheme *scheme,
-                           const char *secret) MUST_CHECK;
+                           const char *secret);
 
 /* Fills in {url} from the policy. With url_varies, adds the request's query string and makes each
  * form of the URL that the provider may have signed. */
 enum status content_url(struct scheme_content *content, const struct scheme_policy *policy,
-                        const char *query) MUST_CHECK;
+                        const char *query);
 /* For a body that is a URL-encoded form: if its only field is the policy's signed_field, makes that
  * field's value the {body}. Further fields would be unsigned, so with them it stays the whole body.
  * ST_NOMEM. */
-enum status content_field(struct scheme_content *content,
-                          const struct scheme_policy *policy) MUST_CHECK;
+enum status content_field(struct scheme_content *content, const struct scheme_policy *policy);
 /* Fills in the fields of a body that is a form. ST_FORM, ST_NOMEM. */
-enum status content_form(struct scheme_content *content) MUST_CHECK;
+enum status content_form(struct scheme_content *content);
 /* Reads the values of the places in signed_text. A missing value counts as empty, except in a
  * scheme with a certificate, where it is an error. */
 enum status content_places(struct scheme_content *content, const struct scheme *scheme,
-                           const struct http_request *request,
-                           const struct place_body *body) MUST_CHECK;
+                           const struct http_request *request, const struct place_body *body);
 /* Fills in the request's values. ST_SIG_MALFORMED: a value is missing. ST_SIG_BODY: the body is not
  * signed. */
 enum status content_read(struct scheme_content *content, const struct scheme_policy *policy,
                          const struct scheme *scheme, const struct http_request *request,
-                         const struct place_body *body) MUST_CHECK;
+                         const struct place_body *body);
 
 /* Lowercases the parts {query:NAME as LABEL}. Returns whether that changed anything. */
 bool content_lowercase(struct scheme_content *content) MUST_CHECK;
@@ -82,10 +80,10 @@ size_t content_parts(const struct scheme *scheme, const struct scheme_content *c
 /* Writes the HMAC or plain hash of the signed text, for content->hash. url: as above. ST_NOMEM,
  * ST_INTERNAL. */
 enum status content_mac(const struct scheme *scheme, const struct scheme_content *content, int url,
-                        const void *key, size_t key_len, unsigned char mac[DIGEST_MAX]) MUST_CHECK;
+                        const void *key, size_t key_len, unsigned char mac[DIGEST_MAX]);
 
 /* Writes the HMAC of the parts by the n-th secret, counted from 0. */
 enum status scheme_mac(const struct scheme_policy *policy, int n, const struct digest_part *parts,
-                       size_t count, unsigned char mac[DIGEST_MAX]) MUST_CHECK;
+                       size_t count, unsigned char mac[DIGEST_MAX]);
 
 #endif

@@ -26,7 +26,7 @@ struct signature {
  * ST_SIG_MALFORMED, ST_SIG_T_TWICE. */
 enum status signature_read(const struct scheme *scheme, const struct http_request *request,
                            const struct place_body *body, const char *header,
-                           struct signature *signature) MUST_CHECK;
+                           struct signature *signature);
 
 /* Returns whether a scheme with also_sha256 has used that hash. */
 bool signature_is_sha256(const struct scheme *scheme, const struct signature *signature) MUST_CHECK;

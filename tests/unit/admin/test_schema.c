@@ -90,7 +90,8 @@ Test(schema, status_counts)
                  " VALUES ('p','e','2','parked')");
     db_until(db, clock_ms() + TEST_BUDGET_MS);
     health_init(&h);
-    cr_assert_eq(health_load(&h, db, NULL), ST_OK, "%s", db_error(db));
+    health_load(&h, db, NULL);
+    cr_assert_eq(h.failure, ST_OK, "%s", db_error(db));
     cr_expect_eq(h.queues.unprocessed, 2);
     cr_expect_eq(h.queues.dead, 1);
     cr_expect_geq(h.queues.oldest_seconds, 7200);
