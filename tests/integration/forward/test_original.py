@@ -55,7 +55,8 @@ class Original(Forward):
         self.forward(endpoint="context = query:pass header:Cookie header:X-Real-IP")
         private = {"Authorization": "Bearer private1", "Cookie": "a=private2", "X-Shop-Key": "private3", "X-Echo": hook.SECRET,
                    "X-Long": "private4" * 600, "Via": "private5", "X-Caller": "bearer private8", "X-User": "eyJprivate9.e30.c2ln",
-                   "Referer": "https://a.example/?t=private10", "X-Psk": "private11", "Idempotency-Key": "private12"}
+                   "Referer": "https://a.example/?t=private10", "X-Psk": "private11", "Idempotency-Key": "private12",
+                   "X-Access-Token": "private13", "X-Api-Key": "private14"}  # only their names reveal these two as credentials
         self.deliver(event("evt_1"), headers={**private, "X-Real-IP": "192.0.2.1"},
                      QUERY_STRING="z=%7e+1&key=6&pass=2&token=7&flag&z=2&" + hook.SECRET)
         request, = self.dispatch()
@@ -66,6 +67,8 @@ class Original(Forward):
         self.assertEqual(set(advice), {"query:********", *("header:" + name.lower() for name in private)})
         for place in "header:x-shop-key", "header:via", "header:idempotency-key":
             self.assertIn("context = " + place, advice[place])
+        for place in "header:x-access-token", "header:x-api-key":
+            self.assertIn("it has the name of a credential; to keep it, set context = " + place, advice[place])
         self.assertIn("header = authorization: VALUE", advice["header:authorization"])
         self.assertEqual(re.findall(r"context cannot keep (\S+):", self.cli("config")), ["header:Cookie"])
 
