@@ -1,5 +1,6 @@
 """Guarantee 9: events that miss the handler or sink of earlier ones are a finding until they are recovered.
 The accounting test plays whole episodes; these are the changes that must raise nothing."""
+import json
 import re
 import time
 
@@ -57,6 +58,22 @@ class Lapses(health_case.Case):
         self.deliver(self.next_event())
         self.configure("builtin_handlers = off\nforward = crm\n" + self.sink + "event_type = order.paid")
         self.pay()
+        self.assertEqual(self.codes(), [])
+
+    def test_a_handled_event_misses_its_forward(self):
+        """A handler has applied the event, so the rule for events that reached nothing does not report it."""
+        self.forward()
+        self.pay()
+        self.configure()
+        self.pay()
+        self.forward()
+        self.pay()
+        findings = self.findings()
+        self.assertEqual([(f["code"], f["severity"], f["subject"], f["event_type"], f["count"]) for f in findings],
+                         [("forward_missing", "warning", "crm", "invoice.paid", 1)])
+        self.follow(findings[0])
+        self.drain_queue()
+        self.assertCountEqual([json.loads(request.body)["id"] for request in self.server.requests], ["evt_1", "evt_2", "evt_3"])
         self.assertEqual(self.codes(), [])
 
     @hook.slow
