@@ -68,6 +68,15 @@ class Ticket < Row
   def note(text) = Row.create!(session_id: "#{text};")
 end
 
+# A callback that belongs to no model, like those of the gem after_commit_everywhere.
+class CommitCallback
+  def initialize(&block) = @block = block
+  def trigger_transactional_callbacks? = true
+  def before_committed! = nil
+  def committed!(**) = @block.call
+  def rolledback!(**) = nil
+end
+
 class InvalidRow < Row
   before_validation { Row.create!(session_id:) }
   validates :session_id, absence: true
@@ -212,8 +221,13 @@ module Work
       when 'in bulk' then ActiveJob.perform_all_later(Fulfil.new(order.id))
       when 'unserializable' then Fulfil.perform_later(Object.new)
       when /^after the commit, (.*)/ then order.follow_up = job_class(Regexp.last_match(1))
+      when /^from a callback without a model, (.*)/ then enqueue_after_commit(order, job_class(Regexp.last_match(1)))
       else job_class(way).perform_later(order.id)
       end
+    end
+
+    def enqueue_after_commit(order, job)
+      Order.connection.add_transaction_record(CommitCallback.new { job.perform_later(order.id) })
     end
 
     def job_class(way)
