@@ -9,7 +9,7 @@ MUTANTS = {
     ),
     7: (
         ("a worker keeps the plans of a new inbox", [("src/worker/due_list.c", "db_check_plans(db);", "")],
-         ["database/test_growth.py::Growth::test_worker"]),
+         ["database/test_cached_plans.py::CachedPlans::test_a_worker_claims_and_applies"]),
         ("attempts are not counted before the work", [("src/worker/claim.sql", "attempts = w.attempts + 1", "attempts = w.attempts")],
          ["claim/attempt_is_counted_before_the_work"]),
         ("bound functions share a transaction", [("src/worker/claim.c", "count, shares_commit, &committed", "count, shares_commit || true, &committed")],
