@@ -58,7 +58,6 @@ struct web_response {
     char error[WEB_ERROR_MAX]; /* why the call failed */
 };
 
-/* Releases the body. One that may hold secrets needs buf_wipe instead. */
 UNUSED static inline void web_response_release(struct web_response *response)
 {
     buf_release(&response->body);

@@ -10,8 +10,8 @@ enum { WAY_MAX = 1 << 20 };
 static void init(struct rule_way *way)
 {
     *way = (struct rule_way){0};
-    buf_init_secret(&way->url, WAY_MAX);
-    buf_init_secret(&way->headers, WAY_MAX);
+    way->url = SECRET_BUF(WAY_MAX);
+    way->headers = SECRET_BUF(WAY_MAX);
 }
 
 void rule_way_of_provider(struct rule_way *way, const char *url)
@@ -89,6 +89,6 @@ bool rule_way_of_forward(struct rule_way *way, const struct conf_endpoint *endpo
 
 void rule_way_release(struct rule_way *way)
 {
-    buf_wipe(&way->url);
-    buf_wipe(&way->headers);
+    buf_release(&way->url);
+    buf_release(&way->headers);
 }

@@ -121,8 +121,8 @@ static void add_delimited(struct buf *out, const char *word)
 
 enum status word_pattern_init(struct word_pattern *pattern, const char *word)
 {
-    buf_init(&pattern->anywhere, PATTERN_MAX);
-    buf_init(&pattern->delimited, PATTERN_MAX);
+    pattern->anywhere = BUF(PATTERN_MAX);
+    pattern->delimited = BUF(PATTERN_MAX);
     if (strlen(word) > WORD_MAX)
         return ST_TOO_LARGE;
     add_word(&pattern->anywhere, word, false);
@@ -133,8 +133,8 @@ enum status word_pattern_init(struct word_pattern *pattern, const char *word)
 enum status word_pattern_init_ids(struct word_pattern *pattern, const char *const *ids,
                                   size_t count)
 {
-    buf_init(&pattern->anywhere, PATTERN_MAX);
-    buf_init(&pattern->delimited, PATTERN_MAX);
+    pattern->anywhere = BUF(PATTERN_MAX);
+    pattern->delimited = BUF(PATTERN_MAX);
     for (size_t i = 0; i < count; i++) {
         buf_text(&pattern->anywhere, i == 0 ? "(?:" : "|");
         add_word(&pattern->anywhere, ids[i], false);

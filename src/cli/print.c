@@ -45,7 +45,7 @@ static bool is_text(enum view_kind kind)
 void view_print_json(const struct view *view, const struct db_rows *rows)
 {
     for (int row = 0; row < db_rows_count(rows); row++) {
-        struct buf json;
+        struct buf json = {};
         struct jsonbuild object = jsonbuild_new_object(&json);
 
         for (const struct view_column *c = view->columns; c < view->columns + view_count(view);

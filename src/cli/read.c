@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -20,7 +21,7 @@ enum status cmd_read(const char *path, struct buf *out)
     size_t got;
     char *to;
 
-    buf_init_secret(out, FILE_MAX + FILE_STEP); /* the last read needs room for a whole step */
+    *out = SECRET_BUF(FILE_MAX + FILE_STEP); /* the last read needs room for a whole step */
     if (file == NULL)
         return cmd_fail(ST_IO, "%s cannot be read: %s", path, strerror(errno));
     do {
@@ -59,7 +60,18 @@ enum status cmd_read_text(const char *path, struct buf *out)
     return read_converted(path, charset_plain, out);
 }
 
-enum status cmd_read_secret(const char *path, struct buf *out)
+enum status cmd_read_secret(const char *written, struct buf *out)
 {
-    return read_converted(path, pem_from_file, out);
+    const char *variable = conf_env_of(written);
+    const char *value = variable != NULL ? getenv(variable) : written;
+
+    *out = SECRET_BUF(FILE_MAX);
+    if (conf_file_of(written) != NULL)
+        TRY(read_converted(conf_file_of(written), pem_from_file, out));
+    else if (value == NULL)
+        return cmd_fail(ST_USAGE, "--secret: environment variable %s is not set", variable);
+    else
+        buf_text(out, value);
+    buf_text(out, "");
+    return buf_failed(out) ? cmd_fail(ST_NOMEM, "out of memory") : ST_OK;
 }

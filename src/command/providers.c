@@ -303,9 +303,8 @@ static void add_buffer(struct jsonbuild to, const char *name, struct buf *text)
 static void add_places(struct jsonbuild to, const char *name, const struct scheme_place *of)
 {
     struct jsonbuild list = jsonbuild_array(to, name);
-    struct buf rule;
+    struct buf rule = BUF(TEXT_MAX);
 
-    buf_init(&rule, TEXT_MAX);
     for (int i = 0; i < SCHEME_PLACES && of[i].where != NULL; i++) {
         write_place(&of[i], &rule);
         add_buffer(list, NULL, &rule);
@@ -365,7 +364,7 @@ static void add_evidence(struct jsonbuild to, const struct preset *preset)
 static void add_provider(struct jsonbuild all, const struct provider *p)
 {
     struct jsonbuild to = jsonbuild_object(all, NULL), parts;
-    struct buf section;
+    struct buf section = BUF(TEXT_MAX);
 
     jsonbuild_text(to, "provider", p->preset->name);
     jsonbuild_text(to, "title", p->preset->title);
@@ -383,7 +382,6 @@ static void add_provider(struct jsonbuild all, const struct provider *p)
     jsonbuild_text(to, "order", p->preset->order);
     jsonbuild_text(to, "related", endpoint(p)->related);
     jsonbuild_text(to, "forward_advice", p->preset->forward_advice);
-    buf_init(&section, TEXT_MAX);
     preset_section(p->preset, &section);
     add_buffer(to, "section", &section);
     add_evidence(to, p->preset);
@@ -391,7 +389,7 @@ static void add_provider(struct jsonbuild all, const struct provider *p)
 
 static enum status print_providers_json(const struct provider *providers, int count)
 {
-    struct buf json;
+    struct buf json = {};
     struct jsonbuild all = jsonbuild_new_array(&json);
 
     for (int i = 0; i < count; i++)
@@ -413,7 +411,7 @@ static const char template_head[] =
 static enum status print_template(bool json)
 {
     SCOPED(buf) section = BUF(INT32_MAX);
-    struct buf text;
+    struct buf text = {};
     struct jsonbuild provider;
 
     buf_format(&section, "%s%s", template_head, preset_custom.yours);
@@ -442,7 +440,7 @@ static enum status read_providers(const struct command *c, struct provider *prov
         status = conf_provider(preset, &providers[(*count)++].conf, error);
         if (status != ST_OK)
             return cmd_fail(status, "%s", error);
-        buf_init(&providers[n].expects, TEXT_MAX);
+        providers[n].expects = BUF(TEXT_MAX);
         describe(endpoint(&providers[n]), &providers[n].expects);
         if (buf_failed(&providers[n].expects))
             return cmd_fail(ST_NOMEM, "out of memory");

@@ -239,7 +239,7 @@ static struct family *family_of(struct families *all, const char *help)
         return NULL;
     all->count++;
     *f = (struct family){.name = name};
-    buf_init(&f->text, INT32_MAX);
+    f->text = BUF(INT32_MAX);
     buf_format(&f->text, "%s\n", help);
     return f;
 }

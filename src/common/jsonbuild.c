@@ -97,13 +97,13 @@ struct jsonbuild jsonbuild_append(struct buf *out)
 
 struct jsonbuild jsonbuild_new_object(struct buf *out)
 {
-    buf_init(out, SIZE_MAX - 1);
+    buf_reset(out, SIZE_MAX - 1);
     return jsonbuild_object(jsonbuild_append(out), NULL);
 }
 
 struct jsonbuild jsonbuild_new_array(struct buf *out)
 {
-    buf_init(out, SIZE_MAX - 1);
+    buf_reset(out, SIZE_MAX - 1);
     return jsonbuild_array(jsonbuild_append(out), NULL);
 }
 

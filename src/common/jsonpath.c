@@ -191,9 +191,8 @@ void jsonpath_compact(const char *text, struct buf *out)
 
 void jsonpath_replace(const char *text, const char *value, const char *json, struct buf *out)
 {
-    struct buf changed;
+    struct buf changed = BUF_LIKE(out);
 
-    buf_init(&changed, out->cap);
     buf_add(&changed, text, (size_t)(value - text));
     buf_text(&changed, json);
     buf_text(&changed, jsontext_skip(value));
@@ -256,11 +255,10 @@ static void copy_without(const char *value, const char *path, bool plain, struct
 
 void jsonpath_remove(struct buf *text, const char *path, bool plain)
 {
-    struct buf rest;
+    struct buf rest = BUF_LIKE(text);
 
     if (path == NULL || buf_failed(text))
         return;
-    buf_init(&rest, text->cap);
     copy_without(text->data, path, plain, &rest);
     buf_release(text);
     *text = rest;

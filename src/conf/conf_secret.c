@@ -20,8 +20,7 @@ enum { READ_STEP = 4096 };
 /* Makes a buffer an empty string. */
 static void clear(struct buf *text, size_t cap)
 {
-    buf_wipe(text);
-    buf_init_secret(text, cap);
+    buf_reset(text, cap);
     buf_text(text, "");
 }
 
@@ -31,8 +30,8 @@ const char *conf_read_text(FILE *file, enum conf_holds holds, size_t max, struct
     const char *problem;
     char *to;
 
-    setvbuf(file, NULL, _IONBF, 0);                 /* keeps a secret out of stdio's buffer */
-    buf_init_secret(text, 2 * max + 2 + READ_STEP); /* UTF-16 has two bytes for each character */
+    setvbuf(file, NULL, _IONBF, 0);              /* keeps a secret out of stdio's buffer */
+    *text = SECRET_BUF(2 * max + 2 + READ_STEP); /* UTF-16 has two bytes for each character */
     while (!feof(file) && !ferror(file) && (to = buf_space(text, READ_STEP)) != NULL)
         buf_grew(text, fread(to, 1, READ_STEP, file));
     if (ferror(file))
@@ -61,7 +60,7 @@ const char *conf_read_file(const char *path, enum conf_holds holds, struct buf *
     const char *problem = file == NULL ? strerror(errno) : NULL;
     struct stat st;
 
-    buf_init_secret(text, max);
+    *text = SECRET_BUF(max);
     if (file == NULL) {
         if (fd >= 0)
             close(fd);
@@ -149,7 +148,7 @@ bool conf_resolve_as(struct conf_reader *r, const char *what, enum conf_holds ho
 {
     const char *value = written->text, *name = conf_env_of(value);
 
-    buf_init_secret(text, max);
+    *text = SECRET_BUF(max);
     if (conf_file_of(value) != NULL)
         return read_secret_file(r, what, holds, written, max, text);
     if (name != NULL) {

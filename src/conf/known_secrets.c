@@ -93,7 +93,7 @@ static void add_database(struct redactor *r, const char *conninfo)
     len = strcspn(at, ends);
     if (len <= strlen("postgres") && strspn(at, "abcdefghijklmnopqrstuvwxyz") >= len)
         return;
-    buf_init_secret(&password, len);
+    password = SECRET_BUF(len);
     buf_add(&password, at, len);
     if (buf_failed(&password))
         buf_starve(&r->secrets);

@@ -101,7 +101,7 @@ enum status child_run(struct page *p, const struct cmd *cmd, struct child *child
     bool ended;
     pid_t pid;
 
-    buf_init(&child->output, OUTPUT_MAX);
+    child->output = BUF(OUTPUT_MAX);
     child->code = CHILD_RUNNING;
     while (waitpid(-1, NULL, WNOHANG) > 0) /* reaps commands that outlasted a page */
         ;

@@ -136,7 +136,7 @@ static void add_column(struct db_arrays *arrays, unsigned type)
 
     arrays->has_value[arrays->columns] = false;
     arrays->type[arrays->columns++] = type;
-    buf_init(out, INT_MAX);
+    buf_reset(out, INT_MAX);
     buf_add(out, header, sizeof(header));
     for (int i = 0; i < arrays->rows; i++)
         add_null(out);

@@ -441,7 +441,7 @@ bool db_string_read(const struct pq *pq, const char *written, struct db_string *
     bool good;
 
     memset(out, 0, sizeof(*out));
-    buf_init_secret(&out->conninfo, STRING_MAX);
+    out->conninfo = SECRET_BUF(STRING_MAX);
     buf_text(&out->conninfo, "");
     good = translate(out, options, s);
     if (options != NULL)
@@ -497,5 +497,5 @@ bool db_string_warning(const char *conninfo, char warning[DB_WHY_MAX])
 
 void db_string_release(struct db_string *s)
 {
-    buf_wipe(&s->conninfo);
+    buf_release(&s->conninfo);
 }

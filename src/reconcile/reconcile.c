@@ -122,8 +122,8 @@ static enum status run_provider(struct reconcile *r)
 {
     enum status status;
 
-    buf_init(&r->left_out, SIZE_MAX - 1);
-    buf_init(&r->subjects, SIZE_MAX - 1);
+    r->left_out = BUF(SIZE_MAX - 1);
+    r->subjects = BUF(SIZE_MAX - 1);
     r->web = web_new();
     r->responder = responder_new();
     status = r->web == NULL || r->responder == NULL ? ST_NOMEM : run_and_record(r);
@@ -137,7 +137,7 @@ static enum status run_provider(struct reconcile *r)
     reconcile_seen_types_free(r->seen_types);
     responder_free(r->responder);
     web_free(r->web);
-    buf_wipe(&r->credential);
+    buf_release(&r->credential);
     return status;
 }
 

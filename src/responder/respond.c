@@ -242,7 +242,7 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
 
     if (responder->pending == 0)
         pool_begin_batch();
-    buf_init(&reply->body, REPLY_BODY_MAX);
+    reply->body = BUF(REPLY_BODY_MAX);
     if (!http_method_is(request, "POST") && serve_other_method(responder, request, reply))
         return NULL;
     r = malloc(sizeof(*r));

@@ -182,7 +182,7 @@ static size_t make(char *to, int n, uint64_t seed)
 {
     char stamp[24], signature[128];
     unsigned char mac[DIGEST_MAX];
-    struct buf hex;
+    struct buf hex = BUF(128);
     int len = snprintf(stamp, sizeof(stamp), "%lld", (long long)clock_wall());
 
     if (strcmp(load.mode, "repeat") == 0)
@@ -200,7 +200,6 @@ static size_t make(char *to, int n, uint64_t seed)
         die("signing");
     if (strcmp(load.mode, "forged") == 0)
         mac[0] ^= 1;
-    buf_init(&hex, 128);
     encode(ENCODE_HEX, mac, digest_len(DIGEST_SHA256), &hex);
     snprintf(signature, sizeof(signature), "t=%s,v1=%s", stamp, hex.data);
     buf_release(&hex);

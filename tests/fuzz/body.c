@@ -53,7 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct verified *verified;
     struct scheme_facts facts;
     struct input in;
-    struct buf body;
+    struct buf body = {};
 
     if (size == 0)
         return 0;

@@ -19,7 +19,7 @@ static char *const *list_variables(void *io)
 static void set_variables(struct input *in, struct buf lines[INPUT_VARS])
 {
     for (int i = 0; i < in->count; i++) {
-        buf_init(&lines[i], SIZE_MAX - 1);
+        lines[i] = BUF(SIZE_MAX - 1);
         buf_format(&lines[i], "%s=%s", in->names[i], in->values[i]);
         variables[i] = lines[i].data;
     }

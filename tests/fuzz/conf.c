@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
     if (conf_load(path, &lookup, &conf, error) == ST_OK) {
         MUST(conf != NULL && conf->database != NULL);
-        buf_init(&text, 1 << 24);
+        text = BUF(1 << 24);
         conf_print(conf, &text);
         MUST(!buf_failed(&text));
         buf_release(&text);

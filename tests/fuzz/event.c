@@ -73,7 +73,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct verified *verified = NULL;
     struct scheme_facts facts;
     struct input in;
-    struct buf body;
+    struct buf body = {};
     size_t rows = 0;
 
     while (scheme_at(rows) != NULL)

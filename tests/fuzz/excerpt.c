@@ -37,7 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     redactor_init(&secrets);
     redactor_add(&secrets, SECRET);
-    buf_init(&response.body, EXCERPT_BODY_MAX);
+    response.body = BUF(EXCERPT_BODY_MAX);
     buf_add(&response.body, data, size);
     quote(&response, &secrets);
 

@@ -37,12 +37,12 @@ bool stop_wait_exclusive(int fd UNUSED, int timeout_ms UNUSED)
 
 static void *take(void *self UNUSED, struct http_request *request, struct http_reply *reply)
 {
-    struct buf body;
+    struct buf body = {};
     uint64_t length;
 
     reply->status = http_length(request, &length);
-    buf_init(&reply->body, 100);
-    buf_init(&body, 1 << 20);
+    reply->body = BUF(100);
+    body = BUF(1 << 20);
     if (reply->status == ST_OK)
         reply->status = http_body(request, length, 1 << 16, &body);
     (void)http_param(request, "HTTP_STRIPE_SIGNATURE");

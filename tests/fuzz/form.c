@@ -14,9 +14,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct form form;
 
     if (form_body_parse(scheme_find("github"), "", (const char *)data, size, &form) == ST_OK) {
-        buf_init(&text, 1 << 24);
-        buf_init(&fixed, 1 << 24);
-        buf_init(&sorted, 1 << 24);
+        text = BUF(1 << 24);
+        fixed = BUF(1 << 24);
+        sorted = BUF(1 << 24);
         if (form_body_json(&form, &exact) == NULL)
             buf_add(&text, exact.data, exact.len);
         else

@@ -23,7 +23,7 @@ static void check_reply(const char *json)
 {
     struct http_reply reply = {.text = "{\"a\":\"{body:statement}{body:order.description}\"}"};
 
-    buf_init(&reply.body, 65536);
+    reply.body = BUF(65536);
     MUST(reply_fill(&(struct event){.text = json}, &reply) == ST_OK);
     MUST(jsonscan_check(reply.text, strlen(reply.text)) == ST_OK);
     buf_release(&reply.body);
@@ -53,9 +53,8 @@ static void check_gateway(const struct gateway *gateway, const struct buf *body)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct buf body;
+    struct buf body = BUF(size);
 
-    buf_init(&body, size);
     buf_add(&body, data, size);
     for (size_t n = 0; size > 0 && preset_at(n) != NULL; n++) {
         const struct gateway *gateway = gateway_find(preset_at(n)->name);

@@ -52,8 +52,8 @@ void input_open(struct input *in, const uint8_t *data, size_t size)
         at++;
     in->body = at;
     in->len = size - (size_t)(at - in->text);
-    buf_init(&in->lines, 1 << 20);
-    buf_init(&in->url, 4096);
+    in->lines = BUF(1 << 20);
+    in->url = BUF(4096);
     in->request = (struct http_request){in, param, read_body, true, NULL, NULL};
 }
 

@@ -10,9 +10,8 @@
 static void check_round_trip(const struct keyfile *file)
 {
     struct keyfile again;
-    struct buf pem;
+    struct buf pem = BUF(SIZE_MAX - 1);
 
-    buf_init(&pem, SIZE_MAX - 1);
     keyfile_write(file, &pem);
     MUST(keyfile_read(pem.data, KEYFILE_CERTIFICATES, &again) == ST_OK);
     MUST(again.count == file->count && again.problem == NULL && !again.has_prose);
@@ -56,9 +55,8 @@ static void read_as_secret(const char *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct buf text;
+    struct buf text = BUF(size);
 
-    buf_init(&text, size);
     buf_add(&text, data, size);
     if (pem_from_file(&text) == NULL && text.data != NULL) {
         MUST(pem_span(text.data) <= text.len);

@@ -13,9 +13,8 @@
 static void check_steps(const char *path)
 {
     struct path_step step;
-    struct buf again;
+    struct buf again = BUF(2 * PATH_LEN_MAX);
 
-    buf_init(&again, 2 * PATH_LEN_MAX);
     for (const char *rest = path; rest != NULL;) {
         rest = path_step(rest, &step);
         MUST(step.len == strlen(step.name));
@@ -34,7 +33,7 @@ static void check_values(const char *path, const char *json, const struct jsondo
 
     MUST(jsondoc_find(doc, path) == found);
     MUST(found == NULL || sole == found);
-    buf_init(&rest, 1 << 24);
+    rest = BUF(1 << 24);
     jsonpath_compact(json, &rest);
     jsonpath_remove(&rest, path, false);
     MUST(!buf_failed(&rest) && jsonscan_check(rest.data, rest.len) == ST_OK);

@@ -73,7 +73,7 @@ static void check_answer(const struct http_reply *reply)
     struct buf text;
     char *body;
 
-    buf_init(&text, 1 << 20);
+    text = BUF(1 << 20);
     http_format(reply, &text);
     MUST(!buf_failed(&text) && strncmp(text.data, "Status: ", 8) == 0);
     MUST(reply->status != ST_INTERNAL && reply->status != ST_NOMEM && reply->status != ST_CONF);

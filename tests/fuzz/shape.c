@@ -41,10 +41,9 @@ static void describe(size_t shape, struct scheme *s)
 static void ask(const struct scheme_policy *policy, struct input *in, struct jsondoc *json)
 {
     struct http_reply reply = {.outcome = "ignored"};
-    struct buf whole;
+    struct buf whole = BUF(131072);
 
-    buf_init(&reply.body, 65536);
-    buf_init(&whole, 131072);
+    reply.body = BUF(65536);
     reply.status = challenge_response(policy, &in->request, json, &reply);
     MUST(reply.status != ST_INTERNAL && reply.status != ST_NOMEM);
     http_format(&reply, &whole);

@@ -32,13 +32,12 @@ static const char *line_from_end(const struct buf *text, int n)
 static void check_message(const char *json)
 {
     struct sns_message m;
-    struct buf type;
+    struct buf type = BUF(256);
 
     if (sns_message_read(json, &m) == ST_OK && strstr(m.topic.data, JSONTEXT_REPLACEMENT) == NULL)
         MUST(place_of(place_of(line_from_end(&m.signed_text, 3), m.topic.data), "\nType\n") !=
              NULL);
     sns_message_release(&m);
-    buf_init(&type, 256);
     (void)!place_read("embedded:Message.eventType", NULL, &(struct place_body){.json = json},
                       NUMBERS_NONE, &type);
     buf_release(&type);
@@ -46,11 +45,10 @@ static void check_message(const char *json)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct buf text;
+    struct buf text = BUF(size);
 
     if (size == 0)
         return 0;
-    buf_init(&text, size);
     buf_add(&text, data, size);
     check_host(&text);
     if (jsonscan_check(text.data, size) == ST_OK)

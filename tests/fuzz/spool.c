@@ -19,8 +19,8 @@ static bool same_ids(const struct request *r, struct spool_record *record)
 
     request_init(&again, NULL, NULL);
     again.endpoint = r->endpoint;
-    buf_init(&a, 1 << 24);
-    buf_init(&b, 1 << 24);
+    a = BUF(1 << 24);
+    b = BUF(1 << 24);
     same = spool_record_restore(record, &again) == ST_OK &&
            request_describe(r, add_id, &a) == ST_OK &&
            request_describe(&again, add_id, &b) == ST_OK && !buf_failed(&a) && !buf_failed(&b) &&
@@ -40,7 +40,7 @@ static void round_trip(struct spool_record *record)
 
     request_init(&r, NULL, NULL);
     r.endpoint = &endpoint;
-    buf_init(&out, 1 << 24);
+    out = BUF(1 << 24);
     if (spool_record_restore(record, &r) == ST_OK &&
         spool_record_format(&r, record->site, record->arrived_us, &out) == ST_OK) {
         MUST(spool_record_parse(&out, &again) == RECORD_OK);
@@ -70,7 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     parse(&plain);
     MUST(digest_plain(DIGEST_SHA256, data, size, checksum) == ST_OK);
-    buf_init(&sealed, 1 << 24);
+    sealed = BUF(1 << 24);
     buf_add(&sealed, data, size);
     buf_add(&sealed, checksum, digest_len(DIGEST_SHA256));
     parse(&sealed);

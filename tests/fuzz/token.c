@@ -15,9 +15,8 @@ static const unsigned char secret[] = "secret", unknown[] = "no seed is signed w
 
 static void check_spelling(const struct buf *text, const struct jwt *jwt)
 {
-    struct buf again;
+    struct buf again = BUF(text->len);
 
-    buf_init(&again, text->len);
     encode_base64url(jwt->header.data, jwt->header.len, &again);
     buf_text(&again, ".");
     encode_base64url(jwt->claims.data, jwt->claims.len, &again);
@@ -55,11 +54,10 @@ static void read_as_claims(const struct buf *text)
     struct scheme_policy policy = {.scheme = &scheme, .tolerance = 300};
     struct verified *verified = NULL;
     struct scheme_facts facts;
-    struct buf token;
+    struct buf token = BUF(SIZE_MAX - 1);
     struct input in;
 
     input_open(&in, (const uint8_t *)"\n", 1);
-    buf_init(&token, SIZE_MAX - 1);
     MUST(scheme_secret(&policy, (const char *)secret) == NULL);
     MUST(jwt_write(NULL, text->data, secret, sizeof(secret) - 1, &token) == ST_OK);
     if (scheme_verify(&policy, &in.request, &token, NOW, &facts, &verified) == ST_OK)
@@ -110,11 +108,10 @@ static void read_as_chain(const struct buf *text)
     const struct scheme_policy policy = {.scheme = &scheme};
     struct verified *verified;
     struct scheme_facts facts;
-    struct buf token;
+    struct buf token = BUF(SIZE_MAX - 1);
     struct input in;
 
     input_open(&in, (const uint8_t *)"\n", 1);
-    buf_init(&token, SIZE_MAX - 1);
     MUST(jwt_write(text->data, text->data, secret, sizeof(secret) - 1, &token) == ST_OK);
     MUST(status_http(scheme_verify(&policy, &in.request, &token, NOW, &facts, &verified)) == 400);
     buf_release(&token);
@@ -123,11 +120,10 @@ static void read_as_chain(const struct buf *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct buf text;
+    struct buf text = BUF(size);
 
     if (size == 0)
         return 0;
-    buf_init(&text, size);
     buf_add(&text, data, size);
     read_as_token(&text, ALGORITHM_HMAC);
     read_as_token(&text, ALGORITHM_RSA);

@@ -103,7 +103,7 @@ static enum status deliver(struct responder *rx, const char *event, int serial, 
     input_open(&in, (const uint8_t *)text, (size_t)len);
     MUST(scheme_secret(&policy, getenv("STRIPE_WEBHOOK_SECRET")) == NULL);
     MUST(input_sign(&in, &policy, clock_wall()));
-    buf_init(&answer, 1 << 16);
+    answer = BUF(1 << 16);
     alarm(PATIENCE_SECONDS);
     left = n;
     responder_handle(rx, &in.request, &reply);

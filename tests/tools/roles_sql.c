@@ -33,7 +33,7 @@ int main(void)
     struct buf sql;
     bool failed;
 
-    buf_init(&sql, 1 << 20);
+    sql = BUF(1 << 20);
     buf_format(&sql, REQUIRE_SCHEMA, migrations[migrations_count - 1].version);
     buf_format(&sql, "%s\n", schema_close_functions_sql);
     add_role(ROLE_RESPONDER, "responder", &sql);

@@ -60,6 +60,7 @@ ARGUMENT = r"(?:[^(),]|\([^()]*\))+"
 # Retired in the C files of src.
 RETIRED_IDIOMS = {
     r"\(void\) ?!": "a check of the result, or remove the function's MUST_CHECK",
+    r"(?m)^ *\*\w+ = BUF\(": "buf_reset, which keeps a secret buffer secret",
     r"cmd_fail\([^,]*\bST_OK\b": "cmd_warn",
     r"db_(value|number|true)\(%s,%s,\s*\d+\)" % (ARGUMENT, ARGUMENT): "an enum of the columns, or DB_ONLY_COLUMN",
     r'strncmp\(%s,\s*"(?!BEGIN)[0-9A-Z]{5} "' % ARGUMENT: "db_failed_with",

@@ -32,7 +32,7 @@ void test_read(const char *name, struct buf *out)
     char *to;
 
     cr_assert_not_null(file, "%s: %s", path, strerror(errno));
-    buf_init(out, FILE_MAX);
+    *out = BUF(FILE_MAX);
     while ((to = buf_space(out, 65536)) != NULL) {
         got = fread(to, 1, 65536, file);
         buf_grew(out, got);
@@ -165,9 +165,9 @@ void test_sign(struct test_signed *s, const void *body, size_t len)
     test_policy(&s->policy, "stripe", TEST_SECRET);
     s->request = (struct test_request){.vars = vars};
     s->http = test_request(&s->request, true);
-    buf_init(&s->body, FILE_MAX);
+    s->body = BUF(FILE_MAX);
     buf_add(&s->body, body, len);
-    buf_init(lines, 1024);
+    *lines = BUF(1024);
     cr_assert_eq(scheme_sign(&signing, &url, lines), ST_OK);
     cr_assert_eq(strncmp(lines->data, name, strlen(name)), 0, "%s", lines->data);
     lines->data[strcspn(lines->data, "\n")] = '\0';

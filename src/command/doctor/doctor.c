@@ -13,7 +13,7 @@ enum { TEXT_MAX = 1400 + FINDING_DETAIL_MAX };
 static void print_result_json(const struct doctor *d, const char *word, const char *check,
                               const char *text)
 {
-    struct buf json;
+    struct buf json = {};
     struct jsonbuild row = jsonbuild_new_object(&json);
 
     jsonbuild_text(row, "check", check);

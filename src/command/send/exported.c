@@ -77,7 +77,7 @@ static bool read_string(const char *record, enum export_column column, struct bu
 {
     const char *value = member(record, column);
 
-    *out = BUF(INT32_MAX);
+    buf_reset(out, INT32_MAX);
     buf_text(out, "");
     if (value == NULL || *value != '"')
         return false;

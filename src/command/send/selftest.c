@@ -208,7 +208,7 @@ static bool run_test(struct trial *t, const struct test *test)
 static void print_result_json(const struct test *test, bool passed, const char *got, int64_t ms,
                               bool more)
 {
-    struct buf json;
+    struct buf json = {};
     struct jsonbuild row = jsonbuild_new_object(&json);
 
     jsonbuild_text(row, "type", test->type);

@@ -9,18 +9,18 @@ enum { HEAD_MAX = 1 << 20 };
 void signed_call_init(struct signed_call *call)
 {
     redactor_init(&call->secrets);
-    buf_init_secret(&call->url, HEAD_MAX);
-    buf_init_secret(&call->headers, HEAD_MAX);
-    buf_init_secret(&call->body, SIZE_MAX - 1);
+    call->url = SECRET_BUF(HEAD_MAX);
+    call->headers = SECRET_BUF(HEAD_MAX);
+    call->body = SECRET_BUF(SIZE_MAX - 1);
     call->authorities = NULL;
 }
 
 void signed_call_release(struct signed_call *call)
 {
     redactor_release(&call->secrets);
-    buf_wipe(&call->url);
-    buf_wipe(&call->headers);
-    buf_wipe(&call->body);
+    buf_release(&call->url);
+    buf_release(&call->headers);
+    buf_release(&call->body);
 }
 
 enum status signed_call_status(const struct signed_call *call)

@@ -34,10 +34,8 @@ enum status signer_of(struct signer *signer, const char *provider, const char *s
 /* What a command line says about the signer. Any member may be NULL. */
 struct signer_options {
     const char *provider, *endpoint, *config;
-    const char *secret; /* from signer_read_secret */
+    const char *secret; /* from cmd_read_secret */
 };
-/* Appends the value of --secret: the secret itself, or what file:PATH or env:NAME holds. */
-enum status signer_read_secret(const char *written, struct buf *text);
 /* Like signer_init. */
 enum status signer_open(struct signer *signer, const struct signer_options *options);
 /* The same for an event that another installation has received from a provider, at an endpoint. It

@@ -21,7 +21,7 @@ static const char *stdout_start(struct sink_attempt *a, const struct sink_messag
 {
     struct line *line = a->state;
 
-    buf_init(&line->text, message->len + 1);
+    line->text = BUF(message->len + 1);
     buf_add(&line->text, message->body, message->len);
     buf_text(&line->text, "\n");
     a->wakeup = (struct pollfd){.fd = STDOUT_FILENO, .events = POLLOUT};

@@ -182,11 +182,10 @@ static bool field_is_named(const char *field, const char *name)
 
 void form_set(struct buf *form, const char *name, const char *value)
 {
-    struct buf out;
+    struct buf out = BUF_LIKE(form);
 
     if (buf_failed(form))
         return;
-    buf_init(&out, form->cap);
     for (const char *field = form->len > 0 ? form->data : ""; *field != '\0';) {
         size_t len = strcspn(field, "&");
 

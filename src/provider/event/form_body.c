@@ -387,7 +387,7 @@ const char *form_body_json(const struct form *form, struct buf *out)
     struct writer w = {.form = form, .out = out};
     struct jsonbuild object = jsonbuild_object(jsonbuild_append(out), NULL);
 
-    buf_init(&w.text, out->cap);
+    w.text = BUF_LIKE(out);
     for (size_t i = 0; fields != NULL && i < form->count;)
         i += add_member(&w, object, fields + i, form->count - i);
     if (fields == NULL || buf_failed(&w.text))

@@ -75,7 +75,7 @@ static void remove_signature(const struct scheme *scheme, struct content *c)
 /* Removes the fields of a gateway's notification that its content id does not cover. */
 static void remove_unsigned(const struct gateway *gateway, struct buf *json)
 {
-    struct buf kept;
+    struct buf kept = {};
 
     if (gateway == NULL || gateway->write_content == NULL || buf_failed(json) ||
         place_of(json->data, "{") == NULL)

@@ -352,7 +352,7 @@ enum status request_context(const struct scheme_policy *policy, const char *sele
                           .header_names = header_names};
 
     *root = jsonbuild_new_object(out);
-    buf_init(header_names, SIZE_MAX - 1);
+    buf_reset(header_names, SIZE_MAX - 1);
     add_headers(&c, request, jsonbuild_object(*root, "headers"));
     add_query(&c, http_param(request, "QUERY_STRING"), jsonbuild_object(*root, "query"));
     if (buf_failed(out) || buf_failed(header_names))

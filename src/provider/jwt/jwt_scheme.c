@@ -79,7 +79,7 @@ static enum status find_token(const struct jwt_request *r, const struct place_bo
     bool whole = r->nested || strcmp(scheme->signature, SCHEME_WHOLE_BODY) == 0;
     const struct buf *text = whole ? r->body : found;
 
-    buf_init_secret(found, scheme_reads_body(scheme) ? r->body->len : JWT_PLACE_MAX);
+    *found = SECRET_BUF(scheme_reads_body(scheme) ? r->body->len : JWT_PLACE_MAX);
     if (!whole && place_read(scheme->signature, r->http, places, NUMBERS_NONE, found) != FIELD_OK)
         return ST_SIG_MISSING;
     if (buf_failed(found))
@@ -101,7 +101,7 @@ enum status jwt_scheme_open(const struct jwt_request *r, const struct place_body
     *jwt = (struct jwt){0};
     *text = (struct buf){0};
     TRY(find_token(r, places, &found, &token));
-    buf_init_secret(text, token.len);
+    *text = SECRET_BUF(token.len);
     buf_add(text, token.data, token.len);
     TRY(buf_status(text, ST_NOMEM));
     status = jwt_parse(text->data, text->len, r->policy->scheme->algorithm, jwt, &why);

@@ -96,7 +96,7 @@ static enum status use_encoded(struct notification *n, const char *name, char *d
 {
     const struct form_text *text = form_get(n->form, name);
 
-    buf_init(&n->decoded, SIZE_MAX - 1);
+    n->decoded = BUF(SIZE_MAX - 1);
     if (text != NULL && decode_any_base64(text->at, text->len, &n->decoded) &&
         jsonscan_check(n->decoded.data, n->decoded.len) == ST_OK)
         return use_members(n, jsontext_begin(n->decoded.data), detail);

@@ -181,8 +181,8 @@ enum status elements_verify(const struct elements *list,
 {
     struct tally tally = {0};
 
-    buf_init(&kept->json, INT_MAX);
-    buf_init(&kept->secrets, INT_MAX);
+    kept->json = BUF(INT_MAX);
+    kept->secrets = BUF(INT_MAX);
     for (const char *element = list->first;
          element != NULL && tally.rejected <= ELEMENTS_REJECTED_MAX;
          element = jsonpath_next(element)) {

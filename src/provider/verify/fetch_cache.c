@@ -92,7 +92,7 @@ bool fetch_cache_load(const char *kind, const char *key, struct buf *text, int64
     const struct unsaved *u;
     char name[NAME_LEN];
 
-    buf_init(text, FETCH_MAX);
+    buf_reset(text, FETCH_MAX);
     *expires = 0;
     if (!name_file(kind, key, name))
         return false;
@@ -137,7 +137,7 @@ void fetch_cache_save(const char *kind, const char *key, const char *text, int64
         return;
     buf_release(&u->text);
     memset(u, 0, sizeof(*u));
-    buf_init(&u->text, FETCH_MAX);
+    u->text = BUF(FETCH_MAX);
     if (!written)
         buf_text(&u->text, text);
     if (u->text.len > 0) {

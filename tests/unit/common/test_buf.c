@@ -10,9 +10,8 @@
 /* Guards that bytes come out as they went in, NULs too, with a NUL behind them. */
 Test(buf, holds_bytes)
 {
-    struct buf b;
+    struct buf b = BUF(100);
 
-    buf_init(&b, 100);
     cr_assert_null(b.data);
     buf_add(&b, "a\0b", 3);
     buf_text(&b, "cd");
@@ -26,9 +25,8 @@ Test(buf, holds_bytes)
 /* Guards that growing keeps what is there and the NUL behind it. */
 Test(buf, grows)
 {
-    struct buf b;
+    struct buf b = BUF(100000);
 
-    buf_init(&b, 100000);
     for (size_t i = 0; i < 100000; i++) {
         char c = (char)('a' + i % 26);
 
@@ -52,13 +50,13 @@ Test(buf, cap_is_exact)
         struct buf b;
 
         cr_assert_not_null(bytes);
-        buf_init(&b, caps[i]);
+        b = BUF(caps[i]);
         buf_add(&b, bytes, caps[i]);
         cr_expect(!buf_failed(&b) && b.len == caps[i], "cap %zu: %zu held", caps[i], b.len);
         buf_add(&b, "x", 1);
         cr_expect(buf_failed(&b) && b.len == caps[i], "cap %zu: one more taken", caps[i]);
         buf_release(&b);
-        buf_init(&b, caps[i]);
+        b = BUF(caps[i]);
         buf_add(&b, bytes, caps[i] + 1);
         cr_expect(buf_failed(&b) && b.len == 0, "cap %zu: too many at once", caps[i]);
         buf_release(&b);
@@ -69,9 +67,8 @@ Test(buf, cap_is_exact)
 /* Guards that a chain of additions can be checked once: none after a failure holds. */
 Test(buf, stays_failed)
 {
-    struct buf b;
+    struct buf b = BUF(4);
 
-    buf_init(&b, 4);
     buf_text(&b, "abc");
     buf_text(&b, "too long");
     buf_text(&b, "d");
@@ -89,9 +86,8 @@ Test(buf, stays_failed)
 /* Guards formatting: whole, up to the cap, and never in part. */
 Test(buf, formats)
 {
-    struct buf b;
+    struct buf b = BUF(10);
 
-    buf_init(&b, 10);
     buf_format(&b, "%s=%d", "ab", 12);
     cr_expect_str_eq(b.data, "ab=12");
     buf_format(&b, "%05d", 7);
@@ -108,9 +104,8 @@ Test(buf, formats)
 /* Guards formatting of more than the first allocation. */
 Test(buf, formats_long)
 {
-    struct buf b;
+    struct buf b = BUF(5000);
 
-    buf_init(&b, 5000);
     buf_format(&b, "%4000d|", 5);
     cr_assert_eq(b.len, 4001u);
     cr_expect_str_eq(b.data + 3998, " 5|");
@@ -120,10 +115,9 @@ Test(buf, formats_long)
 /* Guards filling by the caller: space is not counted before buf_grew says so. */
 Test(buf, space_then_grew)
 {
-    struct buf b;
+    struct buf b = BUF(8);
     char *to;
 
-    buf_init(&b, 8);
     to = buf_space(&b, 8);
     cr_assert_not_null(to);
     cr_expect_eq(b.len, 0u);
@@ -138,9 +132,8 @@ Test(buf, space_then_grew)
 /* Guards that a length near SIZE_MAX is refused, not added up. */
 Test(buf, no_overflow)
 {
-    struct buf b;
+    struct buf b = BUF(100);
 
-    buf_init(&b, 100);
     buf_text(&b, "abc");
     cr_expect_null(buf_space(&b, SIZE_MAX));
     cr_expect(buf_failed(&b));
@@ -151,47 +144,56 @@ Test(buf, no_overflow)
     buf_release(&b);
 }
 
-/* Guards that release and wipe are legal on a zeroed struct, and twice. */
+/* Guards that release is legal on a zeroed struct, and twice. */
 Test(buf, release_of_nothing)
 {
-    struct buf b;
+    struct buf b = {};
 
-    memset(&b, 0, sizeof(b));
     buf_release(&b);
-    buf_wipe(&b);
     buf_release(&b);
     cr_expect_null(b.data);
     buf_text(&b, "x");
     cr_expect(buf_failed(&b), "a zeroed buf holds nothing");
-    buf_wipe(&b);
+    buf_release(&b);
 }
 
-/* Guards that a wiped buf is empty and keeps its cap. */
-Test(buf, wipe_empties)
+/* Guards that a released buf is empty and keeps its cap. */
+Test(buf, release_empties)
 {
-    struct buf b;
+    struct buf b = BUF(16);
 
-    buf_init(&b, 16);
     buf_text(&b, "secret");
-    buf_wipe(&b);
+    buf_release(&b);
     cr_expect_null(b.data);
     cr_expect_eq(b.len, 0u);
     cr_expect_eq(b.room, 0u);
     cr_expect_eq(b.cap, 16u);
 }
 
+/* Guards that no callee turns off the wiping of a secret. */
+Test(buf, stays_secret)
+{
+    SCOPED(buf) b = SECRET_BUF(2);
+
+    buf_text(&b, "secret");
+    buf_reset(&b, 16);
+    buf_text(&b, "secret");
+    cr_expect_str_eq(b.data, "secret");
+    cr_expect(b.secret);
+    cr_expect(BUF_LIKE(&b).secret);
+}
+
 /* Guards that a cap and want of memory are told apart: one is the sender's fault, the other ours.
  */
 Test(buf, says_why_it_failed)
 {
-    struct buf b;
+    struct buf b = BUF(10);
 
-    buf_init(&b, 10);
     cr_expect_eq(buf_status(&b, ST_BODY_LONG), ST_OK);
     buf_text(&b, "more than ten");
     cr_expect_eq(buf_status(&b, ST_BODY_LONG), ST_BODY_LONG);
     buf_release(&b);
-    buf_init(&b, SIZE_MAX - 1);
+    b = BUF(SIZE_MAX - 1);
     buf_text(&b, "");
     cr_expect_null(buf_space(&b, SIZE_MAX / 4));
     cr_expect_eq(buf_status(&b, ST_BODY_LONG), ST_NOMEM);

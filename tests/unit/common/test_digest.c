@@ -38,7 +38,7 @@ static const char *hex_of(const unsigned char *bytes, size_t len)
     static struct buf hex;
 
     buf_release(&hex);
-    buf_init(&hex, 2 * DIGEST_MAX);
+    hex = BUF(2 * DIGEST_MAX);
     encode(ENCODE_HEX, bytes, len, &hex);
     return hex.data;
 }

@@ -14,7 +14,7 @@ Test(encode, there_and_back)
         bytes[i] = (unsigned char)i;
     for (int e = ENCODE_HEX; e <= ENCODE_BASE64; e++) {
         for (size_t n = 1; n <= sizeof(bytes); n++) {
-            buf_init(&text, 1024);
+            text = BUF(1024);
             encode((enum encoding)e, bytes, n, &text);
             cr_assert(!buf_failed(&text));
             cr_assert(decode((enum encoding)e, text.data, text.len, back, sizeof(back), &len));
@@ -35,7 +35,7 @@ Test(encode, rfc4648)
     struct buf text;
 
     for (size_t n = 1; n <= 6; n++) {
-        buf_init(&text, 64);
+        text = BUF(64);
         encode(ENCODE_BASE64, "foobar", n, &text);
         buf_text(&text, " ");
         encode(ENCODE_HEX, "foobar", n, &text);

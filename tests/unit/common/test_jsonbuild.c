@@ -9,7 +9,7 @@
 Test(jsonbuild, copies_members)
 {
     static const char object[] = "{\n  \"a\": {\"b\": 1.10}\n}";
-    struct buf json;
+    struct buf json = {};
     struct jsonbuild root = jsonbuild_new_object(&json);
 
     jsonbuild_members(root, "{ }", strlen("{ }"));
@@ -23,7 +23,7 @@ Test(jsonbuild, copies_members)
 /* Guards that the buffer is a complete document after every call. */
 Test(jsonbuild, is_always_complete)
 {
-    struct buf json;
+    struct buf json = {};
     struct jsonbuild root = jsonbuild_new_object(&json), list = jsonbuild_array(root, "list");
 
     cr_expect_str_eq(json.data, "{\"list\":[]}");
@@ -42,7 +42,7 @@ Test(jsonbuild, is_always_complete)
 
 Test(jsonbuild, undoes_an_addition)
 {
-    struct buf json;
+    struct buf json = {};
     struct jsonbuild inner = jsonbuild_object(jsonbuild_new_array(&json), NULL);
     size_t before = json.len;
 
@@ -59,12 +59,11 @@ Test(jsonbuild, spells_text_like_json_c)
 {
     char text[256] = "";
     struct json_object *string;
-    struct buf json;
+    struct buf json = BUF(1000);
 
     for (int c = 1; c < 256; c++)
         text[c - 1] = (char)c;
     string = json_object_new_string(text);
-    buf_init(&json, 1000);
     jsonbuild_text(jsonbuild_append(&json), NULL, text);
     cr_expect_str_eq(json.data,
                      json_object_to_json_string_ext(string, JSON_C_TO_STRING_NOSLASHESCAPE));
@@ -75,7 +74,7 @@ Test(jsonbuild, spells_text_like_json_c)
 /* Guards the spelling from which the keys of stored events were computed. */
 Test(jsonbuild, spells_bytes_for_jsonb)
 {
-    struct buf json;
+    struct buf json = {};
 
     jsonbuild_bytes(jsonbuild_new_object(&json), "\xff", "\"\n\0\xc3\xa9", 5);
     cr_expect_str_eq(json.data, "{\"\\ufffd\":\"\\u0022\\u000a\\ufffd\xc3\xa9\"}");
@@ -116,7 +115,7 @@ Test(jsonbuild, fails_at_any_limit)
         struct buf json;
         struct jsonbuild root;
 
-        buf_init(&json, cap);
+        json = BUF(cap);
         root = jsonbuild_array(jsonbuild_append(&json), NULL);
         jsonbuild_text(jsonbuild_array(jsonbuild_object(root, NULL), "a"), NULL, "b");
         jsonbuild_number(root, NULL, 1);
@@ -127,7 +126,7 @@ Test(jsonbuild, fails_at_any_limit)
 
 Test(jsonbuild, fails_when_nested_too_deeply)
 {
-    struct buf json;
+    struct buf json = {};
     struct jsonbuild parent = jsonbuild_new_array(&json);
 
     for (int depth = 2; depth <= 64; depth++)

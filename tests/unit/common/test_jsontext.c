@@ -16,7 +16,7 @@ static enum status check(const char *text, size_t len, struct buf *fixed)
 
     cr_assert_not_null(exact);
     memcpy(exact, text, len);
-    buf_init(fixed, len);
+    *fixed = BUF(len);
     status = jsontext_check(exact, len, fixed);
     free(exact);
     return status;
@@ -427,9 +427,8 @@ Test(jsontext, keeps_the_rest)
 Test(jsontext, no_room)
 {
     static const char text[] = "\"\\u0000\"";
-    struct buf fixed;
+    struct buf fixed = BUF(3);
 
-    buf_init(&fixed, 3);
     cr_expect_eq(jsontext_check(text, sizeof(text) - 1, &fixed), ST_NOMEM);
     cr_expect_eq(fixed.len, 0u);
     buf_release(&fixed);

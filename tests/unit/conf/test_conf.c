@@ -495,7 +495,7 @@ static char *printed(struct conf *conf)
 {
     struct buf out;
 
-    buf_init(&out, 1 << 16);
+    out = BUF(1 << 16);
     conf_print(conf, &out);
     cr_assert_not(buf_failed(&out));
     return out.data;
@@ -753,7 +753,7 @@ Test(conf, many_endpoints)
     char error[CONF_ERROR_MAX] = "";
     struct conf *conf;
 
-    buf_init(&text, 1 << 16);
+    text = BUF(1 << 16);
     buf_text(&text, GLOBAL);
     for (int i = 1; i <= CONF_ENDPOINTS_MAX; i++)
         buf_format(&text, "[endpoint e%d]\npath = /e%d\nprovider = stripe\nsecret = x\n", i, i);
@@ -835,7 +835,7 @@ Test(conf, rate)
 
         cr_expect_eq(conf->sinks[0].rate.count, rates[i].count, "%s", rates[i].text);
         cr_expect_eq(conf->sinks[0].rate.period_ms, rates[i].period_ms, "%s", rates[i].text);
-        buf_init(&out, 1 << 16);
+        out = BUF(1 << 16);
         conf_print(conf, &out);
         cr_expect_not_null(strstr(out.data, rates[i].printed), "%s", out.data);
         cr_expect_not_null(strstr(out.data, "\nconcurrency = 16\n"), "%s", out.data);
@@ -1093,7 +1093,7 @@ Test(conf, one_mistake_of_many)
         struct conf *conf = NULL;
         struct buf text;
 
-        buf_init(&text, 4096);
+        text = BUF(4096);
         buf_format(&text, "%s%s", GOOD, cases[i].text);
         whole = with_dir(text.data);
         put_text("hookonce.conf", whole, 0600);

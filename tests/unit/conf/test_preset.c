@@ -59,7 +59,7 @@ Test(preset, unknown)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct buf out;
 
-        buf_init(&out, 1024);
+        out = BUF(1024);
         preset_unknown(cases[i].name, &out);
         cr_expect_not_null(strstr(out.data, cases[i].says), "%s: %s", cases[i].name, out.data);
         buf_release(&out);

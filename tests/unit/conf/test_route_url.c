@@ -27,7 +27,7 @@ Test(route_url, probe)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct buf probe;
 
-        buf_init(&probe, 1000);
+        probe = BUF(1000);
         cr_expect_eq(route_url_probe(cases[i].url, &probe), cases[i].requests, "%s", cases[i].url);
         cr_expect_str_eq(probe.data, cases[i].probe);
         buf_release(&probe);

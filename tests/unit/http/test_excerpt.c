@@ -28,7 +28,7 @@ TestSuite(excerpt, .init = set_up, .fini = tear_down);
 /* Quotes a body that consists of head, count fillers, and tail. */
 static const char *quote_long(const char *head, const char *filler, size_t count, const char *tail)
 {
-    buf_init(&response.body, EXCERPT_BODY_MAX);
+    response.body = BUF(EXCERPT_BODY_MAX);
     buf_text(&response.body, head);
     while (count-- > 0)
         buf_text(&response.body, filler);

@@ -205,7 +205,7 @@ Test(http, body_large)
     char *sent = malloc(len);
     struct test_request r = {.body = sent, .len = len};
     struct http_request request = test_request(&r, true);
-    struct buf body;
+    struct buf body = {};
 
     cr_assert_not_null(sent);
     for (size_t i = 0; i < len; i++)
@@ -304,9 +304,8 @@ static void check_answer(const struct http_reply *reply, const struct wanted *wa
 {
     const char *word = status_word(reply->status), *body;
     char value[128], line[32];
-    struct buf out;
+    struct buf out = BUF(1024);
 
-    buf_init(&out, 1024);
     http_format(reply, &out);
     cr_assert(!buf_failed(&out) && strlen(out.data) == out.len, "%s", word);
     body = strstr(out.data, "\r\n\r\n");

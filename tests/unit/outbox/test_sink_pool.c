@@ -322,7 +322,7 @@ Test(sink_pool, signature_joins_or_replaces_the_providers)
     struct buf ours, no_url = {0};
     char text[256];
 
-    buf_init(&ours, 200);
+    ours = BUF(200);
     cr_assert_null(scheme_secret(&http.policy, "whsec_c2VjcmV0"));
     cr_assert_eq(scheme_sign(&signing, &no_url, &ours), ST_OK);
     snprintf(text, sizeof(text),

@@ -569,8 +569,8 @@ static void provide(struct provided *p, const char *provider, const char *id, co
     test_policy(&p->policy, provider, "whsec_BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcH");
     signing.id = id;
     signing.type = type;
-    buf_init(&p->lines, 4096);
-    buf_init(&p->body, 65536);
+    p->lines = BUF(4096);
+    p->body = BUF(65536);
     buf_text(&p->body, text);
     cr_assert_eq(scheme_sign(&signing, &url, &p->lines), ST_OK, "%s", provider);
     for (char *line = strtok(p->lines.data, "\n"); line != NULL; line = strtok(NULL, "\n"))

@@ -40,8 +40,8 @@ Test(form, json)
         struct form form;
         struct buf exact = {.cap = 4096}, out, fixed;
 
-        buf_init(&out, 4096);
-        buf_init(&fixed, 4096);
+        out = BUF(4096);
+        fixed = BUF(4096);
         parse(cases[i].form, &form);
         cr_expect_eq(form_body_json(&form, &exact) != NULL,
                      strstr(cases[i].json, JSONTEXT_REPLACEMENT) != NULL);
@@ -69,7 +69,7 @@ Test(form, sorted)
         struct form form;
         struct buf out;
 
-        buf_init(&out, 256);
+        out = BUF(256);
         parse(cases[i].form, &form);
         form_sorted(&form, &out);
         cr_expect_str_eq(out.data, cases[i].text);

@@ -23,7 +23,7 @@ static enum status parse_parts(const char *header, const char *claims)
     enum status status;
     struct buf text;
 
-    buf_init(&text, 1 << 20);
+    text = BUF(1 << 20);
     encode_base64url(header, strlen(header), &text);
     buf_text(&text, ".");
     encode_base64url(claims, strlen(claims), &text);
@@ -82,7 +82,7 @@ Test(jwt, limits)
         enum status wanted = over ? ST_SIG_MALFORMED : ST_OK;
         struct buf claims, id, header;
 
-        buf_init(&claims, 1 << 20);
+        claims = BUF(1 << 20);
         id = header = claims;
         for (int i = 0; i < JWT_MEMBERS_MAX + over; i++)
             buf_format(&claims, "%c\"%d\":0", i == 0 ? '{' : ',', i);

@@ -24,7 +24,7 @@ static char *signature(const char *key, int64_t t)
     char *value;
 
     test_policy(&policy, "stripe", key);
-    buf_init(&out, 1024);
+    out = BUF(1024);
     cr_assert_eq(scheme_sign(&signing, &url, &out), ST_OK);
     value = strdup(out.data + strlen("Stripe-Signature: "));
     value[strcspn(value, "\n")] = '\0';
@@ -48,9 +48,8 @@ static enum status verify(const char *header, struct scheme_facts *facts)
     struct scheme_policy policy;
     struct verified *verified = NULL;
     enum status status;
-    struct buf body;
+    struct buf body = BUF(1024);
 
-    buf_init(&body, 1024);
     buf_text(&body, body_text);
     test_policy(&policy, "stripe", keys[0]);
     cr_assert_null(scheme_secret(&policy, keys[1]));
@@ -139,7 +138,7 @@ static void check_vector(const char *file, const char *provider, struct json_obj
     policy.url = text_of(vector, "url");
     if (json_object_object_get(vector, "tolerance") != NULL)
         policy.tolerance = (int)number_of(vector, "tolerance");
-    buf_init(&body, 1 << 20);
+    body = BUF(1 << 20);
     test_base64(text_of(vector, "body_base64"), &body);
     got = scheme_verify(&policy, &request, &body, number_of(vector, "now"), &facts, &verified);
     cr_expect_eq(got == ST_OK, valid, "%s: %s: %s", file, name, status_word(got));
@@ -376,7 +375,7 @@ Test(scheme, sign_without_room)
     struct buf url = {.data = NULL}, out;
 
     test_policy(&policy, "stripe", "k");
-    buf_init(&out, 20);
+    out = BUF(20);
     cr_expect_eq(scheme_sign(&signing, &url, &out), ST_NOMEM);
     buf_release(&out);
     secrets_release(&policy.secrets);
@@ -491,8 +490,8 @@ Test(scheme, key_of_the_other_kind)
 
             test_policy(&policy, "standard-webhooks", secret);
             policy.key = kinds[signer];
-            buf_init(&lines, 1024);
-            buf_init(&body, 2);
+            lines = BUF(1024);
+            body = BUF(2);
             buf_text(&body, "{}");
             cr_assert_eq(scheme_sign(&signing, &url, &lines), ST_OK);
             vars[0].value = strtok(lines.data, "\n") + strlen("webhook-signature: ");
