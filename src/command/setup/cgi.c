@@ -6,6 +6,7 @@
 #include "cli/cmd.h"
 #include "cli/installed.h"
 #include "service.h"
+#include "supervisor.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -14,28 +15,45 @@
 
 static const char *option_of(const struct setup *s)
 {
-    return s->cgi ? "--cgi" : "--fastcgi";
+    return s->way == WAY_CGI ? "--cgi" : "--fastcgi";
 }
 
-enum status setup_choose_interface(struct setup *s, bool cgi, bool fastcgi)
+static enum setup_way present_way(const struct setup *s)
+{
+    if (!s->root || s->named)
+        return WAY_SERVICES;
+    if (supervisor_is_in_use())
+        return WAY_SUPERVISOR;
+    return web_server_with_cgi() != NULL ? WAY_CGI : WAY_SERVICES;
+}
+
+enum status setup_choose_way(struct setup *s, bool cgi, bool fastcgi)
 {
     const bool exists = access(s->conf, F_OK) == 0;
-    const bool has_cgi = s->root && !s->named && !s->supervised && web_server_with_cgi() != NULL;
+    const enum setup_way present = present_way(s);
 
-    s->chooses = cgi || fastcgi;
-    s->cgi = s->chooses ? cgi : has_cgi;
-    s->switches = s->chooses && exists && s->start;
+    s->way = present;
+    if (!cgi && !fastcgi)
+        return ST_OK;
     if (cgi && fastcgi)
         return cmd_fail(ST_USAGE, "give either --cgi or --fastcgi");
     if (cgi && setup_start_obstacle(s) != NULL)
         return cmd_fail(ST_USAGE, "--cgi needs %s", setup_start_obstacle(s));
-    if (s->switches || (!exists && !s->named))
-        return ST_OK;
-    s->chooses = false; /* the snippets stay as they are */
-    if (s->cgi != has_cgi)
+    if (present != WAY_SUPERVISOR)
+        s->way = cgi ? WAY_CGI : WAY_SERVICES;
+    if (exists && s->start)
+        s->choice = CHOICE_SWITCH;
+    else if (!exists && !s->named)
+        s->choice = CHOICE_FIRST;
+    else if (s->way != present)
         return cmd_fail(ST_USAGE, "%s changes how hookonce runs, so it needs --start",
                         option_of(s));
     return ST_OK;
+}
+
+bool setup_begins_cgi(const struct setup *s)
+{
+    return s->way == WAY_CGI && (s->choice == CHOICE_SWITCH || !s->repeats);
 }
 
 static enum status check_server(const struct setup *s)
@@ -47,7 +65,7 @@ static enum status check_server(const struct setup *s)
     return cmd_fail(ST_USAGE,
                     "setup configures plain CGI only for Apache and lighttpd in Debian's layout: "
                     "%s, or see \"Connect a web server\" in %s",
-                    s->chooses ? "omit --cgi" : "add --fastcgi --start",
+                    s->choice != CHOICE_NONE ? "omit --cgi" : "add --fastcgi --start",
                     installed_guide("deploy/servers.md", guide));
 }
 
@@ -77,22 +95,22 @@ static enum status use_web_user(struct setup *s)
     return ST_OK;
 }
 
-enum status setup_fit_interface(struct setup *s)
+enum status setup_fit_way(struct setup *s)
 {
-    const bool sets_cgi_up = s->cgi && (s->chooses || !s->repeats);
+    const bool sets_cgi_up = setup_begins_cgi(s);
 
-    if (sets_cgi_up || (s->cgi && s->server != NULL))
+    if (sets_cgi_up || (s->way == WAY_CGI && s->server != NULL))
         TRY(check_server(s));
-    if (s->cgi && s->chooses)
+    if (s->way == WAY_CGI && s->choice != CHOICE_NONE)
         TRY(check_services_unused(s));
-    if (s->switches && s->server == NULL)
+    if (s->choice == CHOICE_SWITCH && s->server == NULL)
         return cmd_fail(ST_USAGE, "%s needs the web server: omit --server none", option_of(s));
-    if (sets_cgi_up || s->switches)
+    if (sets_cgi_up || s->choice == CHOICE_SWITCH)
         web_server_user(s->server, s->web_user);
     if (sets_cgi_up)
         return use_web_user(s);
     /* After an interrupted change, the configuration may belong to hookonce already. */
-    if (s->switches && !s->user_given &&
+    if (s->choice == CHOICE_SWITCH && !s->user_given &&
         (strcmp(s->user, s->web_user) == 0 || strcmp(s->user, SETUP_USER) == 0)) {
         s->user = SETUP_USER;
         s->user_given = true;

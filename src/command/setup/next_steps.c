@@ -27,7 +27,7 @@ static void print_enabling(const struct setup *s, const struct snippet *snippet)
 
 const char *setup_modules_command(const struct setup *s)
 {
-    return s->cgi ? s->server->cgi.modules : s->server->modules;
+    return s->way == WAY_CGI ? s->server->cgi.modules : s->server->modules;
 }
 
 void setup_print_enabling(const struct setup *s)
@@ -55,7 +55,7 @@ static void print_web_steps(const struct setup *s)
         print_command(SERVICE_RELOAD, s->server->unit);
     else
         printf("   reload %s\n", s->server->unit);
-    if (s->cgi && setup_modules_command(s) != NULL)
+    if (s->way == WAY_CGI && setup_modules_command(s) != NULL)
         printf("   then reload %s once more, which starts a CGI module that is new\n",
                s->server->unit);
 }
@@ -130,13 +130,13 @@ static void print_start_steps(const struct setup *s, const struct conf *conf)
     if (!s->root)
         printf("   configure the web server for hookonce.fcgi, and cron for the worker: see %s\n",
                installed_guide("deploy/servers.md", path));
-    else if (s->cgi)
+    else if (s->way == WAY_CGI)
         print_command(SERVICE_START, "cron");
     else if (setup_uses_run_scripts(s))
         print_run_script_steps(s);
-    else if (s->supervised && supervisor_socket() == NULL)
+    else if (s->way == WAY_SUPERVISOR && supervisor_socket() == NULL)
         puts("   have your supervisor start hookonce");
-    else if (s->supervised)
+    else if (s->way == WAY_SUPERVISOR)
         puts("   hookonce itself reads the changed configuration");
     else if (service_has_systemd())
         print_unit_steps(s);
@@ -158,7 +158,7 @@ static void print_dispatcher_steps(const struct setup *s, const struct conf *con
     char program[CONF_PATH_MAX];
 
     if (setup_uses_run_scripts(s) ||
-        (s->supervised && conf != NULL && setup_has_dispatcher(s, conf)))
+        (s->way == WAY_SUPERVISOR && conf != NULL && setup_has_dispatcher(s, conf)))
         return;
     if (s->root) {
         setup_step(steps,
@@ -302,9 +302,9 @@ static void print_once_step(int *steps)
 
 static bool is_running(const struct setup *s)
 {
-    if (s->supervised)
+    if (s->way == WAY_SUPERVISOR)
         return supervisor_socket() != NULL;
-    if (s->cgi)
+    if (s->way == WAY_CGI)
         return web_server_configured() != NULL && access(SETUP_CRON_FILE, F_OK) == 0 &&
                service_is_running("cron");
     return setup_start_obstacle(s) == NULL && service_is_running(service_of_hookonce());

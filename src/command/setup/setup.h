@@ -31,19 +31,31 @@
 #define SETUP_CRON_FILE   "/etc/cron.d/hookonce"
 #define SETUP_ADD_SCRIPT  "update-rc.d hookonce defaults"
 
+/* How the programs are started. */
+enum setup_way {
+    WAY_SERVICES,   /* as FastCGI, by systemd's units or the init script */
+    WAY_SUPERVISOR, /* as FastCGI, by the administrator's own supervisor (supervisor.h) */
+    WAY_CGI,        /* as plain CGI by the web server, while cron does the periodic work */
+};
+
+/* What has decided that. */
+enum setup_choice {
+    CHOICE_NONE,   /* the host: the way stays as it is, and so do the snippets */
+    CHOICE_FIRST,  /* --cgi or --fastcgi, for a new installation */
+    CHOICE_SWITCH, /* the same with --start for an existing one, which may be half switched */
+};
+
 struct setup {
     bool dry;
-    bool repeats;     /* the configuration exists, so only changes and open steps are printed */
-    bool start;       /* also start the services */
-    bool root;        /* for the whole host: also creates a user, a role and a database */
-    const char *user; /* the user that the programs run as */
-    bool user_given;  /* by --user */
-    const char *conf; /* the configuration's path */
-    bool named;       /* the programs read conf only if HOOKONCE_CONF names it */
-    bool supervised;  /* the administrator's own supervisor runs them (supervisor.h) */
-    bool cgi;         /* the web server runs them as plain CGI, and cron does the periodic work */
-    bool chooses;     /* --cgi or --fastcgi has decided that */
-    bool switches;    /* it has, for an existing installation, which --start then changes */
+    bool repeats;       /* the configuration exists, so only changes and open steps are printed */
+    bool start;         /* also start the services */
+    bool root;          /* for the whole host: also creates a user, a role and a database */
+    const char *user;   /* the user that the programs run as */
+    bool user_given;    /* by --user */
+    const char *conf;   /* the configuration's path */
+    bool named;         /* the programs read conf only if HOOKONCE_CONF names it */
+    enum setup_way way; /* once setup has finished */
+    enum setup_choice choice;
     char web_user[USER_NAME_MAX]; /* the web server's user, if that choice needs it; else "" */
     const char *name;             /* the endpoint's name; NULL: no endpoint is set up */
     const char *path;
@@ -58,7 +70,7 @@ struct setup {
     const char *schema;   /* NULL: the same, or none */
     const struct web_server *server;     /* NULL: none */
     const char *login;                   /* for the dashboard; NULL: no dashboard */
-    struct buf secret;                   /* wiped by the caller; empty: keep the existing file */
+    struct buf secret;                   /* empty: keep the existing file */
     struct snippet responder, dashboard; /* the caller releases their texts */
 };
 
@@ -87,10 +99,12 @@ bool setup_is_service_user(const struct setup *s) MUST_CHECK;
 /* Creates that directory for the service's user, unless it exists. Only warns if it cannot. */
 void setup_home(const struct setup *s);
 
-/* Decides between FastCGI and plain CGI, by the options or else as the installation has it. */
-enum status setup_choose_interface(struct setup *s, bool cgi, bool fastcgi);
+/* Decides the way, by the options or else as the installation has it. */
+enum status setup_choose_way(struct setup *s, bool cgi, bool fastcgi);
+/* Returns whether this run sets plain CGI up, as opposed to extending a site that has it. */
+bool setup_begins_cgi(const struct setup *s) MUST_CHECK;
 /* Once s->server is known: checks that it suits that decision, and changes s->user to suit it. */
-enum status setup_fit_interface(struct setup *s);
+enum status setup_fit_way(struct setup *s);
 /* Under systemd, these turn the jobs of the cron file on, and off in favour of the units. */
 enum status setup_jobs_to_cron(const struct setup *s);
 enum status setup_jobs_to_units(const struct setup *s);

@@ -76,7 +76,7 @@ bool setup_group_is_shared(const struct setup *s, const char *user)
     const struct group *group = account != NULL ? getgrgid(account->pw_gid) : NULL;
 
     return group == NULL || strcmp(group->gr_name, user) != 0 ||
-           (s->cgi && has_other_member(group, user));
+           (s->way == WAY_CGI && has_other_member(group, user));
 }
 
 /* Returns whether the user, instead of root, should own the files: the user already owns the
