@@ -74,7 +74,8 @@ class _Transaction(Transaction):
         super().__init__(forward, "postgresql")
         self.guard.driver = self.db = db
         self.lock = threading.RLock()  # keeps a thread from sending an admitted statement after the rollback
-        self.takes_scripts = type(db).commit is connection.commit  # a subclass's commit() may first run statements of its own
+        # The commit() of a subclass or of a proxy may first run statements of its own.
+        self.takes_scripts = getattr(type(db), "commit", None) is connection.commit
         self._work = work
 
     @contextlib.asynccontextmanager
