@@ -338,7 +338,8 @@ const char *conf_set(const struct conf_key *key, struct conf_target *t, const ch
     if (wrong != NULL)
         return wrong;
     if (conf_is_url(value) && strstr(value, REDACT_MASK) != NULL)
-        return "is masked: replace " REDACT_MASK " with that part of the real URL";
+        return "is masked: replace " REDACT_MASK
+               " with that part of the real URL, or write a real * as %2A";
     switch (key->type) {
     case CONF_SWITCH:
         return parse_switch(value, at) ? NULL : key->wrong;

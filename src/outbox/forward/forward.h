@@ -9,9 +9,8 @@
  * cannot be built is ended instead. If this fails, the caller must not start any of them. */
 enum status forward_prepare(struct db *db, struct attempt *list);
 
-/* Gives each ended attempt its verdict, also one that is no forward, or returns it if it has only
- * tested a secret. May be repeated. If this fails, the caller must not record any result. notes is
- * indexed like conf->sinks. */
+/* Gives each ended attempt its verdict, also one that is no forward. May be repeated. If this
+ * fails, the caller must not record any result. notes is indexed like conf->sinks. */
 enum status forward_confirm(struct db *db, struct attempt *list, const struct conf *conf,
                             struct sdk_notes *notes);
 
