@@ -1,4 +1,4 @@
-# The steps of ".ci/run full", the mutants and the boot tests, in parallel.
+# The steps of ".ci/run release" and ".ci/run nightly", in parallel.
 name: Nightly
 
 on:
@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [quick, lint, long, slow, analyze, debian, matrix, asan, hosts, mutants, boot]
+        step: [lint, long, guards, asan, newest, debian, files, archive, slow, analyze, matrix, trixie, testing, hosts, mutants, boot]
     uses: ./.github/workflows/step.yml
     with:
       step: ${{ matrix.step }}

@@ -1,4 +1,4 @@
-# For a tag, builds the release's files and attaches them to a draft, which a maintainer publishes.
+# For a tag, runs ".ci/run release", and attaches the files that it has built to a draft, which a maintainer publishes.
 name: Release
 
 on:

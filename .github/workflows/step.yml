@@ -30,7 +30,7 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the upgrade tests build earlier releases
+          fetch-depth: 0 # the upgrade tests build the previous release
           persist-credentials: false
       # The workspace belongs to the runner's user.
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"

@@ -52,7 +52,7 @@ def main(release: str, build: str) -> int:
     subprocess.run([*make, "all"], check=True)
     check_libraries(build, prefix)
     if release == "22.04":
-        return subprocess.call([*make, "test"]) or subprocess.call([*make, "test-long"])
+        return subprocess.call([*make, "test"])
     return subprocess.call(["pytest-3", "-n", "3", "-m", "not slow", *SAMPLE])
 
 

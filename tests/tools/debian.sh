@@ -1,7 +1,8 @@
 #!/bin/sh
-# Runs the README's two commands, make run and make test, on Debian's releases: as a user with sudo, and as root.
+# Runs the README's two commands, make run and make test, on Debian's releases.
 # Each run gets a fresh root directory that has only make and sudo, so the commands must install all that they need.
-#   tests/tools/debian.sh [RELEASE...]     by default: bookworm trixie testing
+#   tests/tools/debian.sh [RELEASE:USER...]     by default: bookworm:me trixie:root
+# The user "me" has sudo. With TESTS=long, the long tests and the style checks run in place of those commands.
 # Nothing is left of a root, and each run ends after 45 minutes.
 set -eu
 cd "$(dirname "$0")/../.."
@@ -60,10 +61,8 @@ run_demo() {
     }
 }
 
-# Runs the long tests, and the style checks whose verdict depends on the version of a tool from Debian. For this
-# system's own release, .ci/run does that.
-check_other_stable_release() {
-    [ "$release" != testing ] && ! grep -qsx "VERSION_CODENAME=$release" /etc/os-release || return 0
+# The verdict of these style checks depends on the version of a tool from Debian.
+run_long_checks() {
     within make test-long
     within make -s style-deps
     within make -s "-j$(nproc)" check-format check-man check-scripts
@@ -84,9 +83,12 @@ if [ "${1:-}" = --inside ]; then
     checkout="$home/Zoë's Downloads/hookonce"
     create_root
     copy_source
-    run_demo
-    within make test
-    [ "$user" != root ] || check_other_stable_release
+    if [ "${TESTS:-}" = long ]; then
+        run_long_checks
+    else
+        run_demo
+        within make test
+    fi
     exit
 fi
 
@@ -96,16 +98,16 @@ tests/packages.sh mmdebstrap
 root='' failed=''
 trap 'rm -rf --one-file-system "$root"' EXIT
 trap 'exit 130' INT TERM HUP
-[ $# -gt 0 ] || set -- bookworm trixie testing
-for release in "$@"; do
-    for user in me root; do
-        began=$(date +%s) result=passed
-        root=$(mktemp -d "/var/tmp/hookonce-$release.XXXXXX")
-        timeout --foreground --signal=KILL 45m unshare --mount-proc --pid --fork --kill-child \
-            tests/tools/debian.sh --inside "$root" "$release" "$user" </dev/null || result=FAILED failed="$failed $release/$user"
-        rm -rf --one-file-system "$root"
-        echo "== Debian $release, as $user: $result after $(($(date +%s) - began)) s"
-    done
+[ $# -gt 0 ] || set -- bookworm:me trixie:root
+for run in "$@"; do
+    release=${run%:*} user=${run#*:}
+    [ "$user" = me ] || [ "$user" = root ] || cannot "write $release:me or $release:root"
+    began=$(date +%s) result=passed
+    root=$(mktemp -d "/var/tmp/hookonce-$release.XXXXXX")
+    timeout --foreground --signal=KILL 45m unshare --mount-proc --pid --fork --kill-child \
+        tests/tools/debian.sh --inside "$root" "$release" "$user" </dev/null || result=FAILED failed="$failed $run"
+    rm -rf --one-file-system "$root"
+    echo "== Debian $release, as $user: $result after $(($(date +%s) - began)) s"
 done
 [ -z "$failed" ] || {
     echo "failed:$failed" >&2

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Runs the tests of make test, and the other suites of SQL, sessions and dumps, on a real PostgreSQL of each major
 # version in use.
-#   tests/tools/matrix.sh [MAJOR...]     all that tests/tools/matrix.versions names, or these alone: 13 19
+#   tests/tools/matrix.sh [MAJOR...]        all that tests/tools/matrix.versions names, or these alone: 13 19
+#   tests/tools/matrix.sh --install MAJOR   only installs that server, and prints the directory of its programs
 # SUITES replaces all of these, TESTS=all takes the slow tests too, B is the folder of the programs, JOBS how many
 # suites run at the same time.
 # The servers are installed into build-matrix: from conda-forge, or from npm where conda-forge has no build.
@@ -64,6 +65,10 @@ run() { # NAME MARKS SUITE...
     echo "PostgreSQL $major, $name tests: $(tail -n 1 "$log")"
 }
 
+if [ "$1" = --install ]; then
+    server "$2"
+    exit
+fi
 failed=0
 for major in "$@"; do
     PGBIN=$(server "$major")

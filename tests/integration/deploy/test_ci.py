@@ -10,6 +10,7 @@ import tempfile
 import unittest
 import unittest.mock
 
+import file_times
 import hook
 import skips
 
@@ -44,7 +45,9 @@ class Workflows(unittest.TestCase):
         self.assertEqual(steps_of_workflow("change.yml"), steps_of_script("gate"))
 
     def test_the_nightly_run_omits_nothing(self) -> None:
-        self.assertEqual(steps_of_workflow("nightly.yml"), [*steps_of_script("full"), "mutants", "boot"])
+        self.assertEqual(steps_of_workflow("nightly.yml"), steps_of_script("release") + steps_of_script("nightly"))
+        steps = re.findall(r"(?m)^step_(\w+)", (ROOT / ".ci/run").read_text())
+        self.assertCountEqual(steps, ["quick", *steps_of_workflow("nightly.yml")])
 
 
 class NotRunning(unittest.TestCase):
@@ -96,8 +99,23 @@ class Failures(unittest.TestCase):
         self.assertEqual((code, lines[-1]), (1, "== To repeat the failed steps, run: .ci/run quick long"))
 
     def test_the_script_succeeds_if_every_step_does(self):
-        code, lines = self.run_script("none", "full")
-        self.assertEqual((code, [line.split()[-1] for line in lines if line.startswith("==")]), (0, steps_of_script("full")))
+        for name in ("release", "nightly"):
+            code, lines = self.run_script("none", name)
+            self.assertEqual((code, re.findall(r"(?m)^== \d+ s: (.*)", "\n".join(lines))), (0, steps_of_script(name)))
+            self.assertEqual(re.findall(r"[:,] (\w+) \d+ s", lines[-1]), steps_of_script(name))
+
+
+class Times(unittest.TestCase):
+    def test_a_run_replaces_only_the_figures_of_its_tests(self):
+        path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "times.txt")
+        this = "tests/integration/deploy/test_ci.py"
+        file_times.write(path, {(this, "long"): 9000, (this, "slow"): 7, ("tests/integration/test_deleted.py", "long"): 5})
+        run = subprocess.run(["pytest-3", "-n", "1", this + "::Workflows"], cwd=ROOT, env={**os.environ, "TIMES": str(path), "PYTEST_ADDOPTS": ""},
+                             capture_output=True, text=True, timeout=hook.PATIENCE)
+        self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
+        seconds = file_times.read(path)
+        self.assertLess(seconds.pop((this, "long")), 9000)
+        self.assertEqual(seconds, {(this, "slow"): 7})
 
 
 class UsersShell(unittest.TestCase):
