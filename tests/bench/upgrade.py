@@ -1,11 +1,13 @@
 """An upgrade from 1.3.0: how long migration 045 holds its locks as backlog and history grow. Deliveries wait for that long.
-    [B=BUILD] python3 tests/bench/upgrade.py --baseline BUILD_OF_1.3.0 [--backlog N] [--history N]
+    python3 tests/bench/upgrade.py [--backlog N] [--history N]
 """
+import argparse
 import pathlib
 import time
 
 import deployment  # also puts tests/lib on the path
 import hook
+import releases
 from bench import cpu
 
 # Forwards to a sink that is not configured, so that they stay. Each pair is an aggregate; every fourth is unordered.
@@ -55,15 +57,14 @@ def rehearse(db):
 
 
 def main():
-    parser = deployment.argument_parser(__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--backlog", type=deployment.at_least(100), default=100000, help="unsent forwards, over all states")
     parser.add_argument("--history", type=deployment.at_least(1), default=1000000, help="finished forwards")
     args = parser.parse_args()
-    if not args.baseline:
-        parser.error("--baseline is required")
     with deployment.cleanup_stack() as stack:
         server = deployment.Server(stack, "autovacuum = off", "max_wal_size = 4GB")
-        db = server.database(args.baseline)
+        db = hook.Database(migrate=False, server=server.url)
+        db.sql(releases.migrations(44))
         tenth, last = args.history + args.backlog // 10, args.history + args.backlog
         for events in (args.history + 1, tenth, False), (tenth + 1, last, False), (1, args.history, True):
             add_events(db, *events)

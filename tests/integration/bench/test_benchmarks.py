@@ -13,7 +13,6 @@ from typing import Callable, NamedTuple
 
 import hook
 import private_server
-import releases
 
 BENCH = pathlib.Path(hook.TESTS, "bench")
 MODULES = {"deployment.py", "failures.py", "sink_receiver.py"}  # which the scripts import
@@ -31,19 +30,12 @@ def namespaces() -> None:
         raise unittest.SkipTest("needs the right to mount")
 
 
-def build_of_1_3_0() -> str:
-    programs = releases.released("v44")
-    if isinstance(programs, str):
-        raise unittest.SkipTest(programs)
-    return os.path.dirname(programs.operator)
-
-
 class Row(NamedTuple):
-    """command: for the shell, in tests/bench. $SCRATCH is an empty directory, and $NEEDED what needs returns.
+    """command: for the shell, in tests/bench. $SCRATCH is an empty directory. needs skips the test if something is missing.
     figures: the starts of lines that it must print, as regular expressions. # stands for a number, and a space for any spaces."""
     command: str
     figures: list[str]
-    needs: Callable[[], str | None] = lambda: None
+    needs: Callable[[], None] = lambda: None
 
 
 ROWS = {
@@ -83,7 +75,7 @@ ROWS = {
     "sites.py": Row("$PYTHON sites.py --sites 4 --hung 2 --reps 1 --deliveries 8 --seconds 0.5 --thin-seconds 0.2",
                     ["cost schemas 8 first # ms", "thin databases 4 first # ms", "paused 2 spool healthy: median # ms"], root),
     "tenants.py": Row("$PYTHON tenants.py --tenants 3 --deliveries 40 --rounds 1 --target inf", ["handler, 32 at a time 1 tenant # ms, 3 tenants # ms"]),
-    "upgrade.py": Row('$PYTHON upgrade.py --baseline "$NEEDED" --backlog 100 --history 10', [" 100 unsent, 10 finished: locks held for # s"], build_of_1_3_0),
+    "upgrade.py": Row('$PYTHON upgrade.py --backlog 100 --history 10', [" 100 unsent, 10 finished: locks held for # s"]),
     "worker.py": Row("$PYTHON worker.py --rounds 1 --events 100 --warm-up 1", ["built-in 4 # #", "pg-boss 4 # #", "graphile-worker 4 # #"]),
     "workloads.py": Row("$PYTHON workloads.py --reps 1 --seconds 0.01 --only ' 4 0ms|mix 32 2ms|tenants|worker'",
                         ["repeat 4 0ms #/s", "mix 32 2ms #/s", "tenants 64 0ms #/s", "worker 16 0ms #/s"], root),
@@ -128,8 +120,9 @@ class Scripts(unittest.TestCase):
         cls.variables = {"EMPTY_CLUSTER": cache + "/empty", "TEST_INITDB_CACHE": cache}
 
     def check(self, row: Row) -> None:
+        row.needs()
         with tempfile.TemporaryDirectory() as scratch:
-            script = run(row.command, SCRATCH=scratch, NEEDED=row.needs() or "", **self.variables)
+            script = run(row.command, SCRATCH=scratch, **self.variables)
         print(script.stdout, script.stderr, sep="\n")
         self.assertEqual(script.returncode, 0, row.command)
         for line in row.figures:
