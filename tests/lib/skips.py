@@ -29,6 +29,12 @@ def may_lack() -> bool:
     return "GITHUB_ACTIONS" not in os.environ
 
 
+def lacks_previous_release() -> bool:
+    """Only its commit is needed: the tests replay what earlier releases did."""
+    import releases  # here, because it imports hook, which reads the environment that conftest.py has yet to set
+    return fails("git", "cat-file", "-e", pathlib.Path(releases.HERE, releases.PREVIOUS + ".commit").read_text().strip())
+
+
 ALLOWED = (
     # Another run has these tests.
     Allowed("^run make test-boot$", "the step boot runs them"),
@@ -42,7 +48,7 @@ ALLOWED = (
     Allowed("right to mount|right to create namespaces|CAP_SYS_PTRACE", "an unprivileged container lacks these rights",
             lambda: may_lack() and fails("unshare", "--mount", "--net", "--pid", "--fork", "true")),
     Allowed("^this checkout lacks", "a release's source has no history, and a shallow clone may be unable to fetch it",
-            lambda: may_lack() and fails("git", "cat-file", "-e", (TESTS / "data/release/v6.commit").read_text().strip())),
+            lambda: may_lack() and lacks_previous_release()),
 )
 
 

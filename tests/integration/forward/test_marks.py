@@ -1,7 +1,6 @@
 """Hookonce-Key and Hookonce-Applied, contradictions, and unconfirmed successes."""
 import json
 import os
-import subprocess
 
 import hook
 import postgres
@@ -282,11 +281,8 @@ class Unconfirmed(Marks):
 @hook.slow
 class OlderRelease(Marks):
     def test_migrate_past_a_stub(self):
-        programs = releases.released("v40")
-        if isinstance(programs, str):
-            self.skipTest(programs)
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO PUBLIC")
-        subprocess.run([programs.operator, "migrate", "--database", self.db.url], env=hook.environment(), check=True, capture_output=True)
+        releases.Release(self, "v40").migrate(0)
         self.forward("once = on")
         self.db.sql(Function.DROP + Function.STUB % "hookonce_once(a text, b text)")
         self.assertIn("repaired function hookonce_once\n", self.cli("migrate"))

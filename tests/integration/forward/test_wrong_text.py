@@ -171,10 +171,8 @@ class AfterUpgrade(Case):
     """Release 1.6.0 has the history, on its own schema."""
 
     def setUp(self) -> None:
-        self.release = releases.released("v48")
-        if isinstance(self.release, str):
-            self.skipTest(self.release)
         super().setUp()
+        self.release = releases.Release(self, "v48", self.app)
         self.upgraded = False
 
     def new_database(self) -> hook.Database:
@@ -183,10 +181,10 @@ class AfterUpgrade(Case):
     def hookonce(self, *args: str, **more: object) -> subprocess.CompletedProcess:
         if self.upgraded:
             return super().hookonce(*args, **more)
-        return subprocess.run([self.release.operator, *args], env=self.env, capture_output=True, text=True, check=True)
+        return subprocess.CompletedProcess(args, 0, self.release.run(*args))
 
-    def cgi(self, body: bytes, **more: object) -> hook.Answer:
-        return super().cgi(body, program=hook.FCGI if self.upgraded else self.release.responder, **more)
+    def cgi(self, body: bytes) -> hook.Answer:
+        return super().cgi(body) if self.upgraded else self.release.cgi(hook.signed(body), body)
 
     def upgrade(self) -> None:
         self.upgraded = True

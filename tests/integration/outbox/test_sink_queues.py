@@ -1,5 +1,4 @@
 """Each sink has its own queue: isolation, leases, actions for one sink, and earlier releases and schemas."""
-import glob
 import json
 import os
 import subprocess
@@ -210,22 +209,12 @@ class OneSink(Queues):
 
 @hook.slow
 class EarlierRelease(Queues):
-    def old(self, release):
-        programs = releases.released(release)
-        if isinstance(programs, str):
-            self.skipTest(programs)
-        return programs.operator
-
     def test_schema_12(self):
-        self.db = hook.Database(migrate=False)
-        self.addCleanup(self.db.close)
-        for name in sorted(glob.glob(hook.ROOT + "/db/migrations/0*.sql"))[:12]:
-            with open(name) as f:
-                self.db.sql(f.read())
+        self.db = releases.database(self, 12)
         good, bad = self.receiver(), self.receiver(lambda request: 500 if len(bad.requests) == 2 else 200)
         self.configure(good=self.http(good), bad=self.http(bad))
         put(self.db, "1", *"ABC")
-        subprocess.run([self.old("v12"), "dispatch", "--drain", "--max-attempts", "1"], env=self.env, check=True, timeout=hook.PATIENCE)
+        releases.Release(self, "v12", good, bad).run("dispatch", "--drain", "--max-attempts", "1")
         self.assertEqual(self.db.sql("SELECT delivered_to, first_sent_at IS NOT NULL FROM outbox WHERE last_error = 'HTTP 500'"), [("{good}", "t")])
         self.assertIn("migrate", self.hookonce("outbox", "--sink", "bad", code=None).stderr)
         self.cli("migrate")

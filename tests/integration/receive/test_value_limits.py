@@ -38,8 +38,8 @@ class Case(Forward):
     def request(self, body: bytes, **more: str) -> tuple[dict[str, str], bytes]:
         return hook.variables(body, path="/e", **{"HTTP_X_SIG": mac(SECRET, body).hex(), **more}), body
 
-    def post(self, body: bytes, word: str, program: str = hook.FCGI, **more: str) -> None:
-        self.assertAnswer(hook.cgi(self.env, *self.request(body, **more), program=program), 200, word)
+    def post(self, body: bytes, word: str, **more: str) -> None:
+        self.assertAnswer(hook.cgi(self.env, *self.request(body, **more)), 200, word)
 
     def assertForwarded(self, *bodies: bytes) -> None:
         """Compares digests, because the difference of two such bodies would take minutes to print."""
@@ -235,16 +235,13 @@ class Lists(Case):
 class Upgrade(Case):
     """Guarantee 10: release 1.11.0 had no limits, and what it has stored stays a duplicate."""
 
-    def old_responder(self) -> str:
-        old = releases.released("v50-1.11.0")
-        if isinstance(old, str):
-            self.skipTest(old)
-        return old.responder
+    def post_old(self, body: bytes, word: str) -> None:
+        self.assertAnswer(releases.Release(self, "v50-1.11.0", part=word).cgi(*self.request(body)), 200, word)
 
     def post_before_upgrade(self, keys: str, body: bytes) -> None:
         self.db = releases.database(self, 50)
         self.configure(keys)
-        self.post(body, "accepted", program=self.old_responder())
+        self.post_old(body, "accepted")
         self.hookonce("migrate")
 
     def test_an_event(self) -> None:
@@ -264,7 +261,7 @@ class Upgrade(Case):
     def test_an_event_that_it_has_spooled(self) -> None:
         spool, body = "spool = %s/spool" % self.dir, compact(event())
         self.configure(top=spool, database="host=" + hook.NOWHERE)
-        self.post(body, "spooled", program=self.old_responder())
+        self.post_old(body, "spooled")
         self.configure(top=spool)
         self.drain_queue()
         self.assertEqual(self.db.sql("SELECT event_id, payload ? 'items' FROM webhook_inbox"), [("e1", "f")])

@@ -21,16 +21,12 @@ UNION SELECT rolname, p.oid::regprocedure::text, 'EXECUTE' FROM roles, pg_proc A
 @hook.slow
 class Privileges(unittest.TestCase):
     def upgrade_from(self, version):
-        commit = pathlib.Path(releases.HERE, "v%d.commit" % version).read_text().strip()
-        released = subprocess.run(["git", "show", commit + ":db/roles.sql"], cwd=hook.ROOT, capture_output=True, text=True)
-        if released.returncode != 0:
-            self.skipTest("this checkout lacks the release's commit")
         db = releases.database(self, version)
         roles = {kind: "%s_%s" % (db.name, kind) for kind in ("role", "responder", "purge", "monitor", "app")}
         db.sql("".join("CREATE ROLE %s;" % role for role in roles.values()))
         self.addCleanup(db.sql, "DROP OWNED BY {0}; DROP ROLE {0}".format(", ".join(roles.values())))
         variables = "".join("\\set %s %s\n" % pair for pair in roles.items())
-        hook.psql(db.url, variables + released.stdout)
+        hook.psql(db.url, variables + releases.source("v%d" % version, "db/roles.sql"))
         subprocess.run([hook.OPERATOR, "migrate", "--database", db.url], env=hook.environment(), check=True)
         migrated = set(map(tuple, db.sql(PRIVILEGES)))
         self.assertIn((roles["purge"], "webhook_inbox", "DELETE"), migrated)

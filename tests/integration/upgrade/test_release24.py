@@ -1,5 +1,4 @@
 """Release 1.0.0, whose schema version is 24: what it left in the database and in the spool."""
-import os
 import subprocess
 
 import hook
@@ -10,32 +9,23 @@ from releases import NEW
 
 
 @hook.slow
-class Release(releases.SideBySide):
+class Release(releases.AfterRelease):
     """On the data of schema version 12, which release 1.0.0 has migrated."""
-    left, release = "v12", "v24"
+    release = "v24"
 
     def setUp(self):
         super().setUp()
-        self.assertIn("at version 24,", self.call("migrate").stdout)
+        self.assertIn("at version 24,", self.old.migrate(12))
 
     def test_spool(self):
-        spool, body = "spool = %s/spool\n" % self.dir, hook.event("old", "push", {"id": "old"})
-        request = {**hook.variables(body, path="/deploys"), **senders.github("a secret's text", body, 0, "old")}, body
-        self.configure("host=%s dbname=none" % hook.NOWHERE, spool)
-        self.assertAnswer(hook.cgi(self.env, *request, program=self.programs.responder), 200, "spooled")
-        self.configure(self.db.url, spool)
-        self.migrate()
-        self.run_new("worker", "--drain")
-        self.assertEqual([os.listdir("%s/spool/%s" % (self.dir, part)) for part in ("new", "retry", "bad")], [[], [], []])
-        self.assertEqual(self.db.count("members", "id = 'old'"), 1)
-        self.assertAnswer(hook.cgi(self.env, *request), 200, "duplicate")
+        self.check_spool(self.db.url)
 
     def test_waiting_forward_is_queued_with_its_time(self):
         with open(self.conf, "a") as conf:
             conf.write("\n[endpoint forwarded]\npath = /forwarded\nprovider = stripe\nsecret = %s\nforward = app\n"
                        "[sink app]\ntype = http\nurl = http://127.0.0.1:9/\n" % hook.SECRET)
         body = hook.event("evt_waiting", "thing.changed", {"id": "waiting"})
-        self.assertEqual(hook.cgi(self.env, hook.signed(body, path="/forwarded"), body, program=self.programs.responder).status, 200)
+        self.assertEqual(self.old.cgi(hook.signed(body, path="/forwarded"), body).status, 200)
         due = self.db.one("SELECT available_at FROM outbox WHERE sink = 'app'")
         self.migrate()
         self.assertEqual(self.db.sql("SELECT available_at, attempts FROM hookonce_queue WHERE sink = 'app'"), [(due, "0")])
@@ -50,7 +40,7 @@ class Release(releases.SideBySide):
         variables, form = mollie.request("tr_1")
         for request in ((hook.variables(form, path="/webhooks/mollie-classic", **variables), form),
                         ({**hook.variables(b"7", path="/deploys"), **senders.github("a secret's text", b"7", 0, "scalar")}, b"7")):
-            self.assertAnswer(hook.cgi(self.env, *request, program=self.programs.responder), 200, "parked")
+            self.assertAnswer(self.old.cgi(*request), 200, "parked")
         api.objects["tr_1"] = {"status": "paid"}
         for command in ("migrate",), ("retry", "--yes"), ("worker", "--drain"):
             subprocess.run([NEW.operator, *command], env=self.env, capture_output=True, check=True)
@@ -59,9 +49,10 @@ class Release(releases.SideBySide):
 
     def test_payment_stays_a_duplicate(self):
         """What 1.0.0 booked is booked once, also when it returns under another event id."""
-        for event_id, programs, outcome in ("evt_old", self.programs, "processed"), ("evt_old", NEW, "duplicate"), ("evt_twin", NEW, "processed"):
-            body = hook.paid(event_id, "in_old")
-            self.assertAnswer(hook.cgi(self.env, hook.signed(body, path="/billing"), body, program=programs.responder), 200, outcome)
-            self.migrate()
+        body, twin = hook.paid("evt_old", "in_old"), hook.paid("evt_twin", "in_old")
+        self.assertAnswer(self.old.cgi(hook.signed(body, path="/billing"), body), 200, "processed")
+        self.migrate()
+        self.deliver(body, "duplicate", path="/billing")
+        self.deliver(twin, "processed", path="/billing")
         self.assertEqual(self.db.count("ledger_entries", "invoice_id = 'in_old'"), 1)
         self.assertEqual(self.db.count("webhook_variants"), 0)

@@ -1,31 +1,22 @@
 """Release 1.1.0, whose schema version is 30: what it left in the database and in the spool."""
+import functools
 import json
 
 import hook
 import releases
-import senders
-from releases import NEW
 
 
 @hook.slow
-class Release(releases.SideBySide):
+class Release(releases.AfterRelease):
     """On the data of schema version 12, which release 1.1.0 has migrated."""
-    left, release = "v12", "v30"
+    release = "v30"
 
     def setUp(self):
         super().setUp()
-        self.assertIn("at version 30,", self.call("migrate").stdout)
+        self.assertIn("at version 30,", self.old.migrate(12))
 
     def test_spool(self):
-        spool, body = "spool = %s/spool\n" % self.dir, hook.event("old", "push", {"id": "old"})
-        request = {**hook.variables(body, path="/deploys"), **senders.github("a secret's text", body, 0, "old")}, body
-        self.configure("host=%s dbname=none" % hook.NOWHERE, spool)
-        self.assertAnswer(hook.cgi(self.env, *request, program=self.programs.responder), 200, "spooled")
-        self.configure(self.db.url, spool)
-        self.migrate()
-        self.run_new("worker", "--drain")
-        self.assertEqual(self.db.count("members", "id = 'old'"), 1)
-        self.assertAnswer(hook.cgi(self.env, *request), 200, "duplicate")
+        self.check_spool(self.db.url)
 
     def test_paths_that_it_could_not_follow(self):
         """Its events stay duplicates."""
@@ -35,9 +26,9 @@ class Release(releases.SideBySide):
         with open(self.conf, "w") as f:
             f.write("database = %s\n" % self.db.url + "".join(section.format(*pair) for pair in keys.items())
                     + "[sink app]\ntype = exec\ncommand = true\norder = body:a\\.b\n")
-        for attempt, programs in enumerate((self.programs, NEW)):
+        for attempt, deliver in enumerate((self.old.cgi, functools.partial(hook.cgi, self.env))):
             body = json.dumps({"items": [{"sku": "A"}], "a.b": 1, "try": attempt}).encode()
             for name in keys:
-                answer = hook.cgi(self.env, {**hook.variables(body, path="/" + name), "HTTP_X_KEY": "k3y"}, body, program=programs.responder)
-                self.assertEqual((name, answer.status, answer.word == "duplicate"), (name, 200, programs is NEW))
+                answer = deliver({**hook.variables(body, path="/" + name), "HTTP_X_KEY": "k3y"}, body)
+                self.assertEqual((name, answer.status, answer.word == "duplicate"), (name, 200, attempt == 1))
             self.migrate()

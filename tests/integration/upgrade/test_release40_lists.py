@@ -11,9 +11,7 @@ from graph_case import TWO, Graph, notification, tokens
 class Lists(Graph):
     def setUp(self):
         super().setUp()
-        self.old = releases.released("v40")
-        if isinstance(self.old, str):
-            self.skipTest(self.old)
+        self.old = releases.Release(self, "v40")
         self.db = releases.database(self, 40)
 
     def upgrade_with_a_list(self, outcome):
@@ -23,7 +21,7 @@ class Lists(Graph):
         self.write_conf(text)
         if outcome == "spooled":
             pathlib.Path(self.conf).write_text("database = host=%s dbname=none\n%s" % (hook.NOWHERE, text))
-        self.assertAnswer(hook.cgi(self.env, *self.request(body), program=self.old.responder), 200, outcome)
+        self.assertAnswer(self.old.cgi(*self.request(body)), 200, outcome)
         self.write_conf(text)
         for command in ("migrate",), ("worker", "--drain"), ("dispatch", "--drain"):
             self.hookonce(*command)

@@ -14,7 +14,6 @@ FIRST, LATER = 0, 1
 
 class PreviousIds(hook.Case):
     """The current responder stands in for the release, with each preset's previous_id as its id."""
-    old = releases.NEW
     own_keys = ""
     text = 'Żółć "/\\'
 
@@ -22,6 +21,12 @@ class PreviousIds(hook.Case):
         self.write_conf(gateways.section(name))
         lines = [line for line in self.hookonce("config").stdout.splitlines(True) if line.startswith("previous_id")]
         return "".join(line + line.removeprefix("previous_") for line in lines)
+
+    def deliver_old(self, variables: dict[str, str], body: bytes) -> hook.Answer:
+        return hook.cgi(self.env, variables, body)
+
+    def upgrade(self) -> None:
+        """The stand-in has the current schema."""
 
     def setUp(self) -> None:
         super().setUp()
@@ -38,10 +43,12 @@ class PreviousIds(hook.Case):
         signed = {name: gateways.sign(name, gateways.payment(name, text=self.text, **gateways.SIMILAR[name][which])) for name in NAMES}
         return [(hook.variables(body, path="/webhooks/" + name, **variables), body) for name, (variables, body) in signed.items()]
 
-    def notify_old(self, which: int, word: str) -> None:
+    def notify_old(self, which: int, word: str, is_last: bool = True) -> None:
         self.configure(old=True, **({"spool": True, "database": "host=%s dbname=none" % hook.NOWHERE} if word == "spooled" else {}))
         for request in self.requests(which):
-            self.assertAnswer(hook.cgi(self.env, *request, program=self.old.responder), 200, word)
+            self.assertAnswer(self.deliver_old(*request), 200, word)
+        if is_last:
+            self.upgrade()
 
     def notify(self, which: int, word: str) -> None:
         """The responder finds all requests waiting, so it tries a batch. It does not replay the spool."""
@@ -90,7 +97,7 @@ class PreviousIds(hook.Case):
         self.test_stored()
 
     def keep_variants(self) -> None:
-        self.notify_old(FIRST, "accepted")
+        self.notify_old(FIRST, "accepted", is_last=False)
         self.notify_old(LATER, "duplicate")
 
     def apply_variants(self) -> None:
@@ -125,7 +132,7 @@ class PreviousIds(hook.Case):
 
     def test_spooled(self) -> None:
         """The first notification keeps its id, and with it the key of its forward."""
-        self.notify_old(FIRST, "spooled")
+        self.notify_old(FIRST, "spooled", is_last=False)
         self.notify_old(LATER, "spooled")
         self.drain()
         self.assertIn(("11:1001:4321:EUR:2",), self.db.sql("SELECT event_id FROM webhook_inbox"))
@@ -144,8 +151,13 @@ class Released(PreviousIds):
     def old_keys(self, name: str) -> str:
         return ""
 
+    def deliver_old(self, variables: dict[str, str], body: bytes) -> hook.Answer:
+        return self.old.cgi(variables, body)
+
+    def upgrade(self) -> None:
+        self.configure()
+        self.hookonce("migrate")
+
     def setUp(self) -> None:
         super().setUp()
-        self.old = releases.released("v48")
-        if isinstance(self.old, str):
-            self.skipTest(self.old)
+        self.db, self.old = releases.database(self, 48), releases.Release(self, "v48")

@@ -14,10 +14,8 @@ NOTIFICATIONS = (("liqpay", {}, {}, b""), ("liqpay", {}, {}, b"&lang=uk"), ("liq
 
 class Retries:
     def setUp(self) -> None:
-        self.old = releases.released(self.release)
-        if isinstance(self.old, str):
-            self.skipTest(self.old)
-        self.db = releases.database(self, 49)
+        self.old = releases.Release(self, self.release)
+        self.db = releases.database(self, self.old.schema)
         self.env = hook.environment(self.db)
         self.spool = tempfile.mkdtemp(prefix="spool", dir="/var/tmp")
         self.addCleanup(shutil.rmtree, self.spool)
@@ -31,7 +29,7 @@ class Retries:
 
     def notify_old(self, word: str) -> None:
         for request in self.requests:
-            self.assertAnswer(hook.cgi(self.env, *request, program=self.old.responder), 200, word)
+            self.assertAnswer(self.old.cgi(*request), 200, word)
         self.configure()
         self.hookonce("migrate")
 

@@ -1,6 +1,4 @@
 """Guarantee 10 for the providers whose duplicates release 1.11.0 judged differently: its events keep their ids and their keys."""
-import subprocess
-
 import copies
 import hook
 import releases
@@ -12,23 +10,28 @@ class Earlier:
 
     def setUp(self):
         super().setUp()
-        self.old = releases.released("v50-1.11.0")
-        if isinstance(self.old, str):
-            self.skipTest(self.old)
+        self.db, self.old = releases.database(self, 50), releases.Release(self, "v50-1.11.0", self.app)
+        self.endpoint()
 
     def expect_old(self, word, *requests):
-        self.expect(word, *requests, program=self.old.responder)
+        for request in requests:
+            self.assertAnswer(self.old.cgi(*request), 200, word)
+
+    def store_old(self, *requests):
+        self.expect_old("accepted", *requests)
+        self.cli("migrate")
 
     def spool_old(self, *requests):
         self.endpoint(is_down=True)
         self.expect_old("spooled", *requests)
         self.endpoint()
+        self.cli("migrate")
 
     def keys(self):
         return [request.headers["Hookonce-Key"] for request in self.app.requests]
 
     def test_a_redelivery(self):
-        self.expect_old("accepted", self.first)
+        self.store_old(self.first)
         self.expect("duplicate", self.first, self.retry)
         self.expect("accepted", self.other)
         self.purge_payloads()
@@ -36,18 +39,15 @@ class Earlier:
         self.assertEqual((len(self.keys()), self.db.count("webhook_reviews")), (2, 0))
 
     def test_with_an_id_line(self):
-        self.expect_old("accepted", self.first)
+        self.store_old(self.first)
         for line in self.id_lines:
             self.endpoint(line)
             self.expect("duplicate", self.first)
 
     def test_a_spool_file_keeps_its_key(self):
         """The release has forwarded the event, whose receipt is then lost in a restore."""
-        self.db = releases.database(self, 50)
-        self.endpoint()
         self.expect_old("accepted", self.first)
-        subprocess.run([self.old.operator, "dispatch", "--drain"], env=self.env, check=True, capture_output=True, timeout=hook.PATIENCE)
-        self.cli("migrate")
+        self.old.run("dispatch", "--drain")
         self.db.empty("webhook_inbox", "outbox")
         self.spool_old(self.first)
         self.drain_queue()
@@ -76,17 +76,18 @@ class GitHub(Earlier, copies.Case):
     first, retry, other = github("d1", 301), github("d1", 301), github("d1", 402)
 
     def test_a_redelivery_with_another_body(self):
-        self.expect_old("accepted", self.first)
+        self.store_old(self.first)
         self.expect("duplicate", github("d1", 301, sender="renamed"))
 
     def test_a_purged_event_hides_no_other_copy(self):
-        self.expect_old("accepted", self.first)
+        self.store_old(self.first)
         self.purge_payloads()
         self.expect("accepted", self.other)
 
     def test_a_copy_that_an_operator_has_applied(self):
         self.expect_old("accepted", self.first)
         self.expect_old("duplicate", self.other)
+        self.cli("migrate")
         (variant,), = self.db.sql("SELECT id FROM webhook_variants")
         self.cli("variants", "apply", variant, "--yes")
         for keys in (), self.id_lines[:1], self.id_lines[1:]:
@@ -106,6 +107,6 @@ class Shopify(Earlier, copies.Case):
     first, retry, other = shopify("d1"), shopify("d1", note="changed"), shopify("d2", id=2)
 
     def test_both_copies_were_stored(self):
-        self.expect_old("accepted", self.first, shopify("d2"))
+        self.store_old(self.first, shopify("d2"))
         self.expect("duplicate", self.first, shopify("d2"))
         self.assertEqual([row[2] for row in self.receipts()], ["2", "2"])

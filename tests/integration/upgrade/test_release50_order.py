@@ -1,6 +1,4 @@
 """Release 1.11.0 ordered no forward unless it was told to. A dead letter that it has left blocks nothing until it is retried."""
-import subprocess
-
 import hook
 import releases
 from ordered_events import OrderCase
@@ -10,23 +8,18 @@ from ordered_events import OrderCase
 class PresetOrder(OrderCase):
     def setUp(self):
         super().setUp()
-        self.old = releases.released("v50-1.11.0")
-        if isinstance(self.old, str):
-            self.skipTest(self.old)
+        self.old = releases.Release(self, "v50-1.11.0", self.app)
         self.db = releases.database(self, 50)
-
-    def dispatch_old(self, *args):
-        subprocess.run([self.old.operator, "dispatch", "--drain", *args], env=self.env, check=True, capture_output=True, timeout=hook.PATIENCE)
 
     def test_an_earlier_dead_letter_blocks_nothing(self):
         """All events are about one group. The release leaves 1 dead-lettered, 2 retrying and 3 untried."""
         self.endpoint("alertmanager", "concurrency = 1")
         self.failing = {1, 2}
-        self.arrive(1, "a", program=self.old.responder)
-        self.dispatch_old("--max-attempts", "1")
-        self.arrive(2, "a", program=self.old.responder)
-        self.dispatch_old()
-        self.arrive(3, "a", program=self.old.responder)
+        self.arrive(1, "a", release=self.old)
+        self.old.run("dispatch", "--drain", "--max-attempts", "1")
+        self.arrive(2, "a", release=self.old)
+        self.old.run("dispatch", "--drain")
+        self.arrive(3, "a", release=self.old)
         self.assertEqual(self.db.sql("SELECT state FROM hookonce_queue ORDER BY message_id"), [("dead",), ("retrying",), ("pending",)])
 
         self.cli("migrate")

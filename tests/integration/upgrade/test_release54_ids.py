@@ -1,6 +1,4 @@
 """Guarantee 10 for the providers whose ids release 2.0.0 stored without the recipient: its events keep their ids and their keys."""
-import subprocess
-
 import copies
 import hook
 import releases
@@ -9,14 +7,13 @@ import releases
 class Earlier:
     def setUp(self) -> None:
         super().setUp()
-        self.old = releases.released("v54")
-        if isinstance(self.old, str):
-            self.skipTest(self.old)
+        self.old = releases.Release(self, "v54", self.app)
         self.db = releases.database(self, 54)
         self.endpoint()
 
     def expect_old(self, word: str, *requests: tuple[dict, bytes]) -> None:
-        self.expect(word, *requests, program=self.old.responder)
+        for request in requests:
+            self.assertAnswer(self.old.cgi(*request), 200, word)
 
     def keys(self) -> list[str]:
         return [request.headers["Hookonce-Key"] for request in self.app.requests]
@@ -34,7 +31,7 @@ class Earlier:
     def test_a_spool_file_keeps_its_key(self):
         """The release has forwarded the event, whose receipt is then lost in a restore."""
         self.expect_old("accepted", self.copy(0))
-        subprocess.run([self.old.operator, "dispatch", "--drain"], env=self.env, check=True, capture_output=True, timeout=hook.PATIENCE)
+        self.old.run("dispatch", "--drain")
         self.cli("migrate")
         self.db.empty("webhook_inbox", "outbox")
         self.endpoint(is_down=True)

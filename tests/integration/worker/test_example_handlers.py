@@ -17,10 +17,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import guides
 import hook
+import releases
 
 FOLDER = os.path.join(hook.ROOT, "db/examples")
 SHOP = "/shop"
-RELEASE = "27514bb"  # whose examples are updated
+RELEASE = "v12"  # whose examples are updated
 NUMBER = "987654"  # in ids: which permutation of a history they belong to
 
 
@@ -116,10 +117,7 @@ class Example(hook.Case):
 
     def source(self, name):
         if hasattr(getattr(self, self._testMethodName), "from_release"):
-            git = subprocess.run(["git", "show", "%s:db/examples/%s" % (RELEASE, name)], cwd=hook.ROOT, capture_output=True)
-            if git.returncode:
-                self.skipTest("this checkout lacks the commit " + RELEASE)
-            return git.stdout.decode()
+            return releases.source(RELEASE, "db/examples/" + name)
         with open(os.path.join(FOLDER, name)) as f:
             return f.read()
 

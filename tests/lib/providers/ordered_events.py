@@ -58,10 +58,11 @@ class OrderCase(Forward):
         self.provider = provider
         self.write_conf(presets.section(provider, more="\n".join(("forward = " + self.app.url, *lines))))
 
-    def post(self, number, event, tenant="", program=hook.FCGI, **headers):
+    def post(self, number, event, tenant="", release=None, **headers):
+        """release: a releases.Release that receives the event instead of the current responder."""
         variables, body = every_sender.preset_sender(self.provider).sign(json.dumps({**event, "number": number}).encode(), str(number))
         request = {**hook.variables(body, path="/webhooks/" + self.provider + tenant), **variables, **headers, "HTTP_X_NUMBER": str(number)}
-        self.assertAnswer(hook.cgi(self.env, request, body, program=program), 200)
+        self.assertAnswer(release.cgi(request, body) if release else hook.cgi(self.env, request, body), 200)
 
     def arrive(self, number, key, **options):
         self.post(number, EVENTS[self.provider](number, key), **options)
