@@ -27,7 +27,6 @@ is_usable() {
     gcc) has ${CC:-gcc} ;;
     libc6-dev) has_header stdio.h ;;
     libfcgi-dev) has_header fcgiapp.h ;;
-    libinih-dev) has_header ini.h ;;
     libpq-dev) pkg-config --exists libpq ;;
     libssl-dev) pkg-config --exists libcrypto ;;
     libjson-c-dev) pkg-config --exists json-c ;;

@@ -23,7 +23,7 @@ class Targets(unittest.TestCase):
         self.assertLessEqual({"postgresql", "lighttpd", "libfcgi-dev"}, requested("run"))
         self.assertEqual(requested("run") & {"apache2", "python3", "php-cli"}, set())
         self.assertEqual(requested("test") & {"clang-tidy", "clang-format", "cppcheck", "shellcheck", "chromium", "valgrind"}, set())
-        self.assertLessEqual({"git", "libinih-dev", "python3-aiosmtpd"}, requested("test-slow") - requested("test"))
+        self.assertLessEqual({"git", "python3-aiosmtpd"}, requested("test-slow") - requested("test"))
         self.assertLessEqual({"apache2", "nginx-light", "php-cli", "prometheus", "systemd"}, requested("test-long") - requested("test"))
         self.assertNotIn("lighttpd", requested("deps"))
         self.assertIn("ca-certificates", requested("deps"))  # libcurl only recommends it, and the README forwards over HTTPS
