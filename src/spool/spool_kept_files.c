@@ -52,7 +52,10 @@ static void empty_damaged(const struct spool *kept, const char *name)
     if (strtoll(name, NULL, 10) > clock_wall_us() - WRITING_US)
         return;
 
-    SCOPED_FD file = openat(kept->fd, name, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_CLOEXEC);
+    const int file = openat(kept->fd, name, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_CLOEXEC);
+
+    if (file >= 0)
+        close(file);
 }
 
 static enum status visit_file(struct spool *kept, const struct conf *conf, const char *name,
