@@ -4,6 +4,6 @@
 #ifndef HOOKONCE_VERSION_H
 #define HOOKONCE_VERSION_H
 
-#define HOOKONCE_VERSION "2.0.0"
+#define HOOKONCE_VERSION "2.1.0"
 
 #endif

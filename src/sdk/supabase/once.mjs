@@ -3,7 +3,7 @@
 // application, and run webhook_marks.sql. It imports nothing, and uses only web APIs.
 
 // The library cannot notice an error that an EXCEPTION clause of the SQL function has caught.
-const LIBRARY = "supabase/2.0.0; function; errors-unseen";
+const LIBRARY = "supabase/2.1.0; function; errors-unseen";
 const TOLERANCE_SECONDS = 300;
 
 /**

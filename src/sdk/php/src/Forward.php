@@ -23,7 +23,7 @@ namespace Hookonce;
 /** @internal One request, and its mark. */
 final class Forward
 {
-    public const VERSION = '2.0.0';
+    public const VERSION = '2.1.0';
     private const TOLERANCE_SECONDS = 300;
     private const NO_SECRET = 'HOOKONCE_SECRET is not set in the application: '
         . "set it to the application secret, or to the forward's forward_secret";

@@ -10,7 +10,7 @@ import re
 import time
 from typing import Any, Protocol
 
-VERSION = "2.0.0"
+VERSION = "2.1.0"
 TOLERANCE = 300  # seconds
 NO_SECRET = "HOOKONCE_SECRET is not set in the application: set it to the application secret, or to the forward's forward_secret"
 

@@ -1,5 +1,5 @@
 # frozen_string_literal: true
 
 module Hookonce
-  VERSION = '2.0.0'
+  VERSION = '2.1.0'
 end
