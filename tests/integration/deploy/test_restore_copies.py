@@ -253,7 +253,8 @@ class Gaps(Site):
         self.assert_gap("this host has not kept copies")
 
     def test_an_earlier_dump(self) -> None:
-        earlier = self.host.run("readlink %s/latest.dump" % DUMPS).strip()
+        """That loses evt_after, whose note outlives the next dump. Its review stays, and the next restore opens no second one."""
+        earlier = self.host.run("readlink %s/latest.dump; sleep 1" % DUMPS).strip()
         self.dump()
         self.deliver_and_forward("evt_copied")
         self.drop()
