@@ -16,7 +16,7 @@ struct jsonbuild {
     uint64_t arrays; /* a bit for each of them that is square; the lowest is its own */
 };
 
-/* Initialize out, without a size limit, and start a document there. */
+/* Reset out, which must be initialized, and start a document without a size limit there. */
 struct jsonbuild jsonbuild_new_object(struct buf *out);
 struct jsonbuild jsonbuild_new_array(struct buf *out);
 /* Returns the parent for one value, without a name, that is appended to an initialized buf. */
