@@ -58,6 +58,18 @@ class Isolation(Case):
         self.assertEqual((self.published(), self.db.count("hookonce_queue", "state = 'sending'")), (20, 0))
         self.assertLessEqual(self.db.count("hookonce_queue", "attempts > 0"), 2)
 
+    @hook.long
+    def test_a_pause_holds_the_messages_that_are_claimed_before_it_is_stored(self):
+        """The responses with 429 arrive while the database records the earlier results."""
+        r = self.receiver(lambda request: 200 if r.requests.index(request) < 20 else time.sleep(0.15) or (429, {"Retry-After": "3000"}, b""))
+        self.configure(crm=self.http(r, "concurrency = 2"))
+        self.fill("'good'", 100)
+        self.db.sql("CREATE FUNCTION delay() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.3); RETURN NULL; END';"
+                    " CREATE TRIGGER delay AFTER DELETE ON hookonce_queue EXECUTE FUNCTION delay()")
+        self.drain()
+        self.assertIn(len(r.requests), (21, 22))
+        self.assertEqual((self.published(), self.db.count("hookonce_queue", "state = 'sending'")), (20, 0))
+
     @hook.slow
     def test_untried_messages_go_before_retries(self):
         r = self.hangs_on_bad()
