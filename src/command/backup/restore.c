@@ -3,7 +3,6 @@
 
 #include "cli/cmd.h"
 #include "cli/installed.h"
-#include "command/setup/servers.h"
 #include "common/fd.h"
 #include "common/text.h"
 
@@ -185,7 +184,6 @@ static enum status build_copy(struct restoration *r, int file)
     TRY(step_capture((struct backup_step){.user = database_user(user)}, restore_read_notes, r,
                      &notes));
     r->notes = notes.data;
-    r->is_web_user = strcmp(r->site.place.user, WEB_GROUP) == 0 || web_server_with_cgi() != NULL;
     TRY(step_run(&writer, restore_prepare_copy, r));
     return restore_record_save(&r->record);
 }

@@ -60,7 +60,6 @@ struct restoration {
     const char *origin;     /* a script with the row of hookonce_origin, which names the server */
     int64_t dumped_at;      /* as from dumps_time */
     const char *notes;      /* as from spool_kept_read_notes */
-    bool is_web_user;       /* the site's role is that of the web server's user */
 
     /* From the server. */
     char database_id[BACKUP_NAME_MAX]; /* of the site's database; "": it does not exist */

@@ -123,8 +123,8 @@ static enum status repeat_pauses(const struct restoration *r, struct db *copy)
     return pause_all(r, copy, noted);
 }
 
-/* The dump's privileges stay as they are, unless the services have had another role since. The web
- * server's role gets its own only by a membership, which setup can take back. */
+/* The dump's privileges stay as they are, unless the services have had another role since. Under
+ * plain CGI, that role gets them only by its membership, which setup can take back. */
 static enum status grant_to_new_role(const struct restoration *r, struct db *copy)
 {
     const char *role = r->site.place.user;
@@ -135,9 +135,7 @@ static enum status grant_to_new_role(const struct restoration *r, struct db *cop
     if (has_any)
         return ST_OK;
     TRY(db_query(copy, SQL(lent_role, .name = TEXT(role)), &membership));
-    if (db_rows_count(membership) > 0)
-        return privileges_renew(copy, "hookonce", &is_first);
-    return r->is_web_user ? ST_OK : privileges_renew(copy, role, &is_first);
+    return privileges_renew(copy, db_rows_count(membership) > 0 ? "hookonce" : role, &is_first);
 }
 
 /* A dump has no statistics. The notes are applied before any worker can run a skipped event. */

@@ -235,6 +235,13 @@ class Details(Site):
         self.assertNotRegex(self.host.run("cd /; sudo -u postgres pg_dump -s billing"), "ON (TABLE|SEQUENCE|FUNCTION).*www-data")
         self.assertIn("no unexpected roles", self.host.run("hookonce doctor", code=None))
 
+    def test_a_site_that_has_moved_to_the_web_servers_user_since_the_dump(self):
+        self.host.run("hookonce setup --yes --start --user www-data")
+        self.restore()
+        self.assertTrue(self.deliver("evt_later"))
+        check = "cd /; sudo -u postgres hookonce status --check --database postgresql:///billing"
+        self.assertNotIn("privileges of its own", self.host.run(check, code=None))
+
     def test_a_new_server_that_gives_the_database_the_same_oid(self):
         self.sql("ALTER DATABASE billing SET work_mem = '7MB'; REVOKE TEMP ON DATABASE billing FROM PUBLIC")
         dumped, oid = self.sql(PROPERTIES), self.sql("SELECT oid FROM pg_database WHERE datname = 'billing'")
