@@ -243,15 +243,17 @@ static bool take_sslmode(struct db_string *out, struct span *value)
 {
     static const char *const others[][2] = {{"no-verify", "require"}, {"false", "prefer"}};
     const bool is_true = equals(*value, "true") || equals(*value, "1");
+    const bool is_false = equals(*value, "false");
 
-    out->wants_tls |= is_true;
-    if (is_true || (equals(*value, "false") && out->has_sslmode))
+    if (is_true || is_false)
+        out->wants_tls = is_true;
+    if (is_true || (is_false && out->has_sslmode))
         return false;
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
         if (equals(*value, others[i][0]))
             *value = (struct span){others[i][1], strlen(others[i][1])};
     }
-    out->has_sslmode = true;
+    out->has_sslmode |= !is_false;
     return true;
 }
 

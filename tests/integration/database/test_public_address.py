@@ -113,6 +113,7 @@ class PublicAddress(hook.Case):
         self.set_tls("off")
         for env in {}, {"PGSSLMODE": "disable"}, {"PGSSLMODE": "prefer"}:
             self.assertUnverified("host=inside.test ssl=true", "server does not support SSL", **env)
+        self.assertUnverified("host=inside.test ssl=false ssl=true", "server does not support SSL")
         self.connect("host=db.test sslmode=prefer ssl=true")
 
     def test_each_failure_names_its_remedy(self):
