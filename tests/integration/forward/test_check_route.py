@@ -400,8 +400,14 @@ class TwoCustomers(CheckRoute):
     def test_a_skipped_check_proves_nothing(self):
         one_customer = *SAMPLE, "--set", "data.object.customer=cus_1"
         self.assertEqual((list(self.check(Route, *one_customer)), LINE in self.printed), (["two customers"], False))
+        self.assertRegex(self.check(TwoEvents.StaleTotal, *one_customer, "--secret", hook.SECRET)["two customers"], "^skipped .*a second --set")
         self.forward("concurrency = unrelated")
         self.assertRegex(self.check(TwoEvents.StaleTotal, *one_customer)["two customers"], "^FAILED .*a second --set")
+
+    def test_events_without_ids_never_overlap(self):
+        self.write_conf(hook.ENDPOINT, "related = body:data.object.absent", "forward = " + self.app.url, "concurrency = unrelated")
+        problems = self.check(TwoEvents.StaleTotal)
+        self.assertRegex(problems["two events"] + problems["two customers"], "^warning .*skipped .*share one line")
 
     def test_the_remedy_ends_the_failure(self):
         for key, said in ("", "keep sending one event at a time"), ("concurrency = unrelated\norder = all", "the forward's order"):
