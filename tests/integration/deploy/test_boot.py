@@ -1,6 +1,8 @@
 """make test-boot: on a clean Debian 13, the guides work in sequence and print what they show,
 and setup gives a system that survives a reboot and leaves the other sites alone."""
+import concurrent.futures
 import contextlib
+import functools
 import glob
 import hashlib
 import hmac
@@ -10,12 +12,14 @@ import shlex
 import shutil
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 
 import first_hour
 import guides
 import hook
+import releases
 from container import Container
 
 GUIDE_PACKAGES = "php-cli php-sqlite3 sqlite3 caddy ca-certificates"
@@ -39,6 +43,35 @@ a2enmod proxy_http; systemctl enable --now app; systemctl restart apache2
 """
 THEIR_PATHS = "/", "/webhooks", "/webhooks/mailgun", "/webhooks/shopify", "/webhooks/stripe-old", "/webhooks/stripe/x", "/hooks/deploy"
 OUR_PATHS = "/webhooks/stripe", "/hooks/", "/hookonce/dashboard/"
+# A route without once(). It notes each event that it gets, so a repeated forward shows.
+ROUTE = r"""
+echo '<?php file_put_contents("/srv/forwarded", json_decode(file_get_contents("php://input"))->id . PHP_EOL, FILE_APPEND);' >/srv/route.php
+systemd-run php -S 127.0.0.1:4000 /srv/route.php
+printf 'mode = async\nforward = http://127.0.0.1:4000/\n' >>/etc/hookonce.conf
+systemctl restart hookonce.target
+"""
+
+
+def build_package(tree, build):
+    subprocess.run(["make", "-s", "-C", tree, "B=" + build, "deb"], check=True, env={**os.environ, "MAKEFLAGS": ""})
+    package, = glob.glob(os.path.join(tree, build, "deb/hookonce_*.deb"))
+    return package
+
+
+@functools.cache
+def current_package():
+    return build_package(hook.ROOT, os.path.relpath(hook.BUILD, hook.ROOT))
+
+
+def previous_package():
+    """Built once from the git history, into build-release."""
+    package = os.path.join(hook.ROOT, "build-release", "hookonce_%s.deb" % releases.PREVIOUS)
+    if not os.path.exists(package):
+        os.makedirs(os.path.dirname(package), exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=os.path.dirname(package)) as tree:
+            subprocess.run(["tar", "-x", "-C", tree], input=releases.git(releases.PREVIOUS, "archive"), check=True)
+            os.rename(build_package(tree, "build"), package)
+    return package
 
 
 @hook.slow
@@ -204,12 +237,11 @@ class Boot(unittest.TestCase):
 
     def test_beside_two_sites(self):
         """The package and one setup command forward an event. The sites respond as before, at every stage."""
-        subprocess.run(["make", "-s", "-C", hook.ROOT, "B=" + os.path.relpath(hook.BUILD, hook.ROOT), "deb"], check=True, env={**os.environ, "MAKEFLAGS": ""})
         self.start(PACKAGE_NEEDS + "apache2 " + GUIDE_PACKAGES)
         self.host.run("mkdir hookonce; sudo apt-get install -y apache2 php-cli; sudo sh -ec " + shlex.quote(TWO_SITES))
         theirs, ours = self.responses(THEIR_PATHS), self.responses(OUR_PATHS)
         self.assertEqual(theirs["blog.test", "/webhooks/mailgun", ()], (200, "blog webhooks/mailgun\n"))
-        self.install_package(*glob.glob(hook.BUILD + "/deb/hookonce_*.deb"))
+        self.install_package(current_package())
         with contextlib.closing(first_hour.Reader(self.host, "/usr")) as reader:
             reader.rehearse()
             reader.repair()
@@ -226,6 +258,41 @@ class Boot(unittest.TestCase):
             hook.wait_for(lambda: self.responses(OUR_PATHS) == ours, 120, "Apache's reload")
             self.assertEqual(self.responses(THEIR_PATHS), theirs)
         self.assertEqual(self.host.run("sudo find /etc -name '*hookonce*'"), "")
+
+    def pay_until(self, stop, paid):
+        while not stop.wait(0.02):
+            event = "evt_%d" % len(paid)
+            self.pay(event)
+            paid.append(event)
+
+    def test_the_package_upgrades_while_events_arrive(self):
+        """Every delivery gets status 200, and is booked and forwarded once."""
+        package, stop, paid = current_package(), threading.Event(), []
+        self.start(PACKAGE_NEEDS + "apache2 php-cli")
+        self.host.run("sudo apt-get install -y apache2 php-cli")
+        self.install_package(previous_package())
+        self.set_up("apache")
+        self.host.run("rm hookonce_*.deb; sudo sh -ec " + shlex.quote(ROUTE))
+        shutil.copy(package, self.host.root / "home/me")
+        route = self.host.root / "srv/forwarded"
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            traffic = pool.submit(self.pay_until, stop, paid)
+            try:
+                hook.wait_for(lambda: traffic.done() or route.exists(), 120, "a forward of the previous release")
+                self.host.run(guides.blocks("upgrading", "From a Debian package")[0].strip() + " -y -o Dpkg::Options::=--force-confold")
+                upgraded_at = len(paid)
+                hook.wait_for(lambda: traffic.done() or len(paid) > upgraded_at + 20, 120, "events after the upgrade")
+            finally:
+                stop.set()
+            traffic.result()
+        self.assertIn("duplicate", self.pay(paid[0]))
+        ledger = "cd /; sudo -u postgres psql -At billing -c 'SELECT event_id FROM ledger_entries'"
+        hook.wait_for(lambda: set(route.read_text().split()) == set(self.host.run(ledger).split()) == set(paid), 300, "all events")
+        self.assertCountEqual(route.read_text().split(), paid)
+        self.assertCountEqual(self.host.run(ledger).split(), paid)
+        self.assertEqual(self.host.run("sudo find /proc -maxdepth 2 -lname '*hookonce* (deleted)' 2>/dev/null", code=None), "")
+        self.assertIn('"tables":%d,' % releases.NEWEST, self.host.run("sudo hookonce status --json", code=None))
+        self.healthy()
 
     def test_clone_and_package(self):
         with tempfile.TemporaryDirectory() as directory:
