@@ -49,6 +49,10 @@ class Upgrade(Forward):
     def migrate(self):
         self.cli("migrate")
 
+    def work(self):
+        """On a busy machine, the traffic may never let the queue become empty."""
+        self.drain_queue("--max-time", "2s")
+
     def under_traffic(self, *steps):
         """Deliveries under both secrets arrive before, during and after each step."""
         stop = threading.Event()
@@ -79,7 +83,7 @@ class Upgrade(Forward):
         self.assertEqual({secret: set(statuses) for secret, statuses in self.statuses.items()}, {OLD: {with_old}, NEW: {200}})
 
     def in_the_middle(self, *steps):
-        self.under_traffic(*steps, self.drain_queue)
+        self.under_traffic(*steps, self.work)
         self.assertStatuses(200)
         counts = "matched the new secret: %d. Only the old one: %d." % (len(self.statuses[NEW]), len(self.statuses[OLD]))
         self.assertIn(counts, self.cli("rotate", "billing", "--revoke", "--yes"))
@@ -90,7 +94,7 @@ class Upgrade(Forward):
         for _ in range(2):
             self.run_old("worker", "--drain")
         hook.wait_for(lambda: self.post(OLD) == 400, 30, "the expiry")
-        self.under_traffic(*steps, self.drain_queue)
+        self.under_traffic(*steps, self.work)
         self.assertStatuses(400)
         self.assertNotIn("rotation_unfinished", self.cli("status", "--json"))
 
