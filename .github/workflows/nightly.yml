@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [lint, long, guards, asan, newest, debian, files, archive, slow, analyze, matrix, trixie, testing, hosts, mutants, boot]
+        step: [lint, gcc, long, guards, asan, newest, debian, files, archive, slow, analyze, matrix, trixie, testing, hosts, mutants, boot]
     uses: ./.github/workflows/step.yml
     with:
       step: ${{ matrix.step }}

@@ -19,7 +19,7 @@ MUTANTS = {
         ("sites with one database replay each other's default spool", [("src/postgres/db_place.c", "string->schema, string->path);", '"", "");')],
          ["receive/test_spool_defaults.py::DefaultSpool::test_sites_that_differ_only_in_their_schema"]),
         ("the files of release 2.0.0 stay in a shared spool", [("src/spool/spool_site.c", "strcmp(name, former_name(conf, room)) == 0", "former_name(conf, room) == NULL")],
-         ["upgrade/test_release54_spool.py::SharedSpool::test_each_site_replays_its_own_files"]),
+         ["spool_site/owns_only_its_own_files_of_release_2_0", "upgrade/test_release54_spool.py::SharedSpool::test_each_site_replays_its_own_files"]),
         ("ssl=true replaces verification", [("src/postgres/db_trust.c", '(is_public && option_is', '(is_public && !needs_tls && option_is')],
          ["database/test_public_address.py::PublicAddress::test_ssl_true_weakens_nothing"]),
         ("a statement has less time than its replay", [("src/inbox/receive.c", "inbox_limits = {0};", "inbox_limits = {.statement_ms = 4000};")],
