@@ -34,6 +34,9 @@ enum status privileges_has_any(struct db *db, const char *name, bool *has_any);
  * given some of the sets gets no other: the administrator may have separated the roles. Granting
  * its own again restores what a dropped object has lost. The session must be the table owner's. */
 enum status privileges_renew(struct db *db, const char *name, bool *is_first);
+/* Takes the privileges on the objects of those sets from a role, in one transaction. Its other
+ * privileges stay, because it may be an application's role too. */
+enum status privileges_revoke(struct db *db, const char *name);
 
 /* Columns of privileges_missing. */
 enum { MISSING_PRIVILEGES /* separated by commas */, MISSING_ROLE };
