@@ -70,6 +70,7 @@ struct binding_run {
 struct receive_result {
     enum outcome outcome;
     bool awaits_retry; /* it is kept, but the provider must get an error (awaited.h) */
+    bool is_retry;     /* an earlier request had stored the receipt, which awaited this one */
     bool other_body;   /* duplicate: the body differs from the first request's */
     struct binding_run run;
     int elements, duplicates;   /* counted in a body that is a list of events */

@@ -11,6 +11,8 @@
 /* Fills the keys of up to DB_BATCH_MAX requests, usually with one statement or none. */
 enum status receipt_keys_choose(struct db *db, int statement_ms, struct request *const *requests,
                                 int count);
+/* Takes the ids of a restored request for its keys, unless it has others. ST_NOMEM. */
+enum status receipt_keys_keep(struct request *r);
 /* Gives the request's i-th event its chosen key, if it has one. */
 void receipt_key_apply(const struct request *r, int i, struct event *event);
 

@@ -67,6 +67,7 @@ struct request {
     int tries;              /* tries to store */
     int losses;             /* tries that lost the database session */
 
+    bool is_restored;         /* read from the backup's copy, whose events have their keys as ids */
     const char *stored_rules; /* those under which it was stored before a restore; or NULL */
     /* In a restore: has a member for the key of each event that an operator has skipped; or NULL.
      */

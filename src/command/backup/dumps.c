@@ -241,7 +241,7 @@ enum status dumps_add(int64_t began, char database[BACKUP_NAME_MAX])
     return ST_OK;
 }
 
-enum status dumps_confirm(int64_t began, int64_t *lost_at)
+enum status dumps_confirm(int64_t began, int64_t lost_copies, int64_t *lost_at)
 {
     char name[BACKUP_NAME_MAX];
     enum status status;
@@ -254,6 +254,8 @@ enum status dumps_confirm(int64_t began, int64_t *lost_at)
     status = check_history(file, lost_at);
     close(file);
     if (status == ST_OK)
+        status = history_check_copies(lost_copies, lost_at);
+    if (status == ST_OK)
         status = publish(name, (time_t)began);
     remove_partial();
     if (status != ST_OK) {
@@ -262,6 +264,17 @@ enum status dumps_confirm(int64_t began, int64_t *lost_at)
     }
     expire((time_t)began, is_confirmed, is_confirmed);
     return ST_OK;
+}
+
+bool dumps_are_gone(void)
+{
+    struct dirent **dumps = NULL;
+    const int count = scandir(BACKUP_DUMPS, &dumps, is_dump, NULL);
+
+    for (int i = 0; i < count; i++)
+        free(dumps[i]);
+    free(dumps);
+    return count <= 0 && access(BACKUP_DUMPS "/" BACKUP_LATEST, F_OK) != 0;
 }
 
 enum status dumps_verify(void)

@@ -18,6 +18,7 @@
 enum {
     DAY = 86400,
     DATE_MAX = 16,
+    WHAT_MAX = 128,
     /* Only --force purges an event this recent. Two days allow for time zones. */
     RECENT_DAYS = KEEP_RECEIPTS_MIN_DAYS - 2,
     /* A purge that was still running when a loss was noticed is in the audit log by then. */
@@ -87,20 +88,26 @@ static bool is_loss(const struct difference *d)
     return d->recent > 0 && d->restores == 0;
 }
 
-static enum status refuse_loss(const struct difference *d, int64_t *lost_at)
+static enum status refuse_loss(const char *what, const char *option, int64_t *lost_at)
 {
     char guide[CONF_PATH_MAX];
 
-    if (!is_loss(d))
-        return ST_OK;
     if (*lost_at == 0)
         *lost_at = clock_wall();
-    return backup_fail(
-        ST_REFUSED,
-        "the database has lost %" PRId64 " of the %" PRId64 " events in the last "
-        "confirmed dump, so newer dumps do not replace it. Run sudo hookonce backup restore, or "
-        "accept the loss: see \"If the database has lost events\" in %s",
-        d->missing, d->had, installed_guide(BACKUP_GUIDE, guide));
+    return backup_fail(ST_REFUSED,
+                       "the database has lost %s, so newer dumps do not replace it. Run sudo "
+                       "hookonce backup restore%s, or accept the loss: see \"If the database has "
+                       "lost events\" in %s",
+                       what, option, installed_guide(BACKUP_GUIDE, guide));
+}
+
+enum status history_check_copies(int64_t lost_copies, int64_t *lost_at)
+{
+    char what[WHAT_MAX];
+
+    snprintf(what, sizeof(what), "%" PRId64 " of the events since the last confirmed dump",
+             lost_copies);
+    return lost_copies > 0 ? refuse_loss(what, " --only-copies", lost_at) : ST_OK;
 }
 
 enum status history_begin(const struct backup_step *step, int dump)
@@ -113,6 +120,7 @@ enum status history_check(const struct backup_step *step, int previous, int64_t 
 {
     struct backup_step reader = *step;
     struct difference difference = {0};
+    char what[WHAT_MAX];
     struct stat st;
     enum status status;
 
@@ -122,5 +130,7 @@ enum status history_check(const struct backup_step *step, int previous, int64_t 
     if (status != ST_OK)
         return *is_readable ? status : ST_OK;
     TRY(compare(*step, st.st_mtime, *lost_at, &difference));
-    return refuse_loss(&difference, lost_at);
+    snprintf(what, sizeof(what), "%" PRId64 " of the %" PRId64 " events in the last confirmed dump",
+             difference.missing, difference.had);
+    return is_loss(&difference) ? refuse_loss(what, "", lost_at) : ST_OK;
 }

@@ -222,9 +222,10 @@ list_contents() {
     "$pg_restore" --list --create
 }
 
-# Prints those statements about the dumped database itself that match a pattern, with another name for the database. A
-# setting's value may have several lines, and any role can write one, so only a line outside quotes begins a statement.
-database_statements() { # PATTERN NAME [ENTRY]
+# Prints the statements that match a pattern, among those about the dumped database itself and those of the listed entries.
+# The database gets another name. A setting's value may have several lines, and any role can write one, so only a line
+# outside quotes begins a statement.
+database_statements() { # PATTERN NAME [ENTRIES]
     choose_pg_restore
     script=$("$pg_restore" --create --use-list=/dev/fd/3 --file=- 3<<LIST
 ${3:-}
@@ -247,8 +248,12 @@ creation() { # NAME
     database_statements '^CREATE DATABASE ' "$1"
 }
 
-properties() { # NAME ENTRY-OF-THE-PRIVILEGES, or 0
-    database_statements '^(ALTER DATABASE|ALTER ROLE|GRANT|REVOKE) ' "$1" "${2#0}"
+properties() { # NAME ENTRIES-OF-THE-PRIVILEGES
+    database_statements '^(ALTER DATABASE|ALTER ROLE|GRANT|REVOKE) ' "$1" "$2"
+}
+
+grants() { # NAME ENTRIES-OF-THE-PRIVILEGES
+    database_statements '^(GRANT|REVOKE|ALTER DEFAULT PRIVILEGES) ' "$1" "$2"
 }
 
 origin() {
@@ -258,7 +263,7 @@ origin() {
 
 load() { # MAJOR DATABASE
     choose pg_restore "$1"
-    exec "$bin/pg_restore" --single-transaction --no-password --username=postgres --dbname="$2"
+    exec "$bin/pg_restore" --single-transaction --no-privileges --no-password --username=postgres --dbname="$2"
 }
 
 "$@"

@@ -3,14 +3,11 @@
  * superusers. That is read from the dump's table of contents, before any of it runs. */
 #include "restore.h"
 
-#include "admin/schema.h"
 #include "command/backup/restore.sql.h"
 #include "http/loopback.h"
 
 #include <stdio.h>
 #include <string.h>
-
-enum { SQL_MAX = 1 << 20 };
 
 static bool is_socket(const struct db_place *place)
 {
@@ -56,17 +53,6 @@ enum status restore_find_server(void *restoration)
     return ST_OK;
 }
 
-/* Runs a statement that continues the WITH clause of schema_objects_sql. */
-static enum status query_with_objects(struct db *db, const char *sql,
-                                      const struct db_params *params, struct db_rows **rows)
-{
-    SCOPED(buf) text = BUF(SQL_MAX);
-
-    buf_text(&text, schema_objects_sql);
-    buf_text(&text, sql);
-    return buf_failed(&text) ? ST_NOMEM : db_query(db, text.data, params, rows);
-}
-
 /* The first columns of restore_dump_sql and restore_database_sql. */
 enum { OTHER_OWNERS, OTHER_TABLES, VERDICT_COLUMNS };
 
@@ -89,11 +75,11 @@ static enum status check_dump(struct restoration *r, struct db *db)
     SCOPED(db_rows) *rows = NULL;
     const char *schema;
 
-    TRY(restore_db_result(
-        db, query_with_objects(db,
-                               SQL(restore_dump, .contents = TEXT(r->contents),
-                                   .origin = TEXT(r->origin), .name = TEXT(r->site.place.dbname)),
-                               &rows)));
+    TRY(restore_db_result(db, restore_query_objects(db,
+                                                    SQL(restore_dump, .contents = TEXT(r->contents),
+                                                        .origin = TEXT(r->origin),
+                                                        .name = TEXT(r->site.place.dbname)),
+                                                    &rows)));
     schema = db_value(rows, 0, SCHEMA);
     if (schema == NULL)
         return restore_fail(ST_REFUSED, "the dump has no inbox. Nothing was changed");
@@ -116,7 +102,7 @@ static enum status check_database(const struct restoration *r)
     SCOPED(db) *db = NULL;
 
     if (restore_open(r, r->site.place.dbname, &db) != ST_OK ||
-        query_with_objects(db, SQL(restore_database, .schema = TEXT(r->record.schema)), &rows) !=
+        restore_query_objects(db, SQL(restore_database, .schema = TEXT(r->record.schema)), &rows) !=
             ST_OK)
         return ST_OK;
     return refuse_others("the database", rows);

@@ -1,6 +1,7 @@
 /* The superuser's sessions during a restore, and the reports of their failures. */
 #include "restore.h"
 
+#include "admin/schema.h"
 #include "cli/installed.h"
 #include "command/backup/restore.sql.h"
 #include "common/clock.h"
@@ -9,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SESSION_HOURS = 20 };
+enum { SESSION_HOURS = 20, SQL_MAX = 1 << 20 };
 
 enum status restore_fail(enum status status, const char *format, ...)
 {
@@ -35,8 +36,8 @@ enum status restore_refuse(const char *format, ...)
 
 enum status restore_db_result(struct db *db, enum status status)
 {
-    if (status == ST_OK)
-        return ST_OK;
+    if (status == ST_OK || status == ST_IO || status == ST_REFUSED)
+        return status;
     if (status == ST_NOMEM)
         return restore_fail(status, "out of memory");
     return restore_fail(status, "%s\n%s", db_error(db), db_failure(db)->detail);
@@ -98,4 +99,46 @@ enum status restore_query(const struct restoration *r, struct db *db, const char
     if (db_value(texts, 0, REFUSAL) != NULL)
         return db_script(db, db_value(texts, 0, REFUSAL));
     return db_query(db, db_value(texts, 0, STATEMENT), params, rows);
+}
+
+enum status restore_query_objects(struct db *db, const char *sql, const struct db_params *params,
+                                  struct db_rows **rows)
+{
+    SCOPED(buf) text = BUF(SQL_MAX);
+
+    buf_text(&text, schema_objects_sql);
+    buf_text(&text, sql);
+    return buf_failed(&text) ? ST_NOMEM : db_query(db, text.data, params, rows);
+}
+
+enum status restore_run_generated(struct db *db, const char *sql, const struct db_params *params)
+{
+    SCOPED(db_rows) *rows = NULL;
+
+    TRY(db_query(db, sql, params, &rows));
+    for (int row = 0; row < db_rows_count(rows); row++)
+        TRY(db_script(db, db_value(rows, row, DB_ONLY_COLUMN)));
+    return ST_OK;
+}
+
+enum status restore_try_generated(struct db *db, const char *sql, const struct db_params *params)
+{
+    SCOPED(db_rows) *rows = NULL;
+
+    TRY(db_script(db, restore_define_try_sql));
+    TRY(db_query(db, sql, params, &rows));
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        const char *statement = db_value(rows, row, DB_ONLY_COLUMN);
+        SCOPED(db_rows) *error = NULL;
+
+        TRY(db_query(db, SQL(restore_try, .statement = TEXT(statement)), &error));
+        if (db_value(error, 0, DB_ONLY_COLUMN) != NULL)
+            printf("skipped, because %s: %s\n", db_value(error, 0, DB_ONLY_COLUMN), statement);
+    }
+    return ST_OK;
+}
+
+enum status restore_end_sessions(struct db *db, const char *database, int64_t *count)
+{
+    return db_count(db, SQL(restore_end_sessions, .name = TEXT(database)), count);
 }

@@ -88,7 +88,7 @@ class DailyBackup(unittest.TestCase):
         cls.conf = cls.host.path("/etc/hookonce.conf").read_text()
 
     def setUp(self):
-        self.addCleanup(self.host.run, "hookonce backup disable; rm -rf %s /etc/cron.daily/hookonce-backup" % DUMPS)
+        self.addCleanup(self.host.run, "rm -rf %s /etc/cron.daily/hookonce-backup; hookonce backup disable" % DUMPS)
         self.addCleanup(self.use_database, DATABASE)
 
     def sql(self, statements, undo=None):
@@ -176,7 +176,7 @@ class DailyBackup(unittest.TestCase):
         return self.host.run("pgrep -f '^[^ ]*/postgres -D data|^postgres: verifier'", code=None) != ""
 
     def assertNoScratch(self):
-        self.assertEqual(self.host.run("ls --ignore='bypassed.*' /var/lib/hookonce-backup"), "state\n")
+        self.assertEqual(self.host.run("ls /var/lib/hookonce-backup"), "state\n")
         self.assertFalse(self.has_scratch_server())
 
     def hide_local_server(self):

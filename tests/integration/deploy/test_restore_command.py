@@ -5,7 +5,7 @@ import subprocess
 
 import hook
 import releases
-from restore_site import DUMPS, KEPT, Site
+from restore_site import DUMPS, Site
 
 # What a database has beside its content.
 PROPERTIES = """
@@ -40,6 +40,13 @@ CREATE FUNCTION awaited(role text) RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
 ALTER TABLE webhook_inbox ADD CHECK (public.awaited('loading'));
 ALTER TABLE webhook_reviews ADD CHECK (reason <> 'restore_gap' OR public.awaited('reviewing'));
 CREATE ROLE loading; CREATE ROLE reviewing"""
+# In a restored database, evt_late is not stored as long as the role exists.
+LATE_OBSTACLE = """
+CREATE FUNCTION awaited() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
+    WHILE EXISTS (SELECT FROM pg_roles WHERE rolname = 'storing') LOOP PERFORM pg_sleep(0.1); END LOOP;
+    RETURN true; END $$;
+ALTER TABLE webhook_inbox ADD CHECK (event_id <> 'evt_late' OR NOT request ? 'restored_us' OR public.awaited());
+CREATE ROLE storing"""
 
 
 class Situations(Site):
@@ -91,7 +98,7 @@ class Details(Site):
         """A table is gone, later a table's file, and then one without which nobody can connect."""
         self.sql("DROP TABLE webhook_inbox CASCADE")
         self.assertIn("sudo hookonce backup restore", self.host.run("hookonce causes", code=None))
-        self.assertIn("1 event since the dump came back, and none is missing", self.restore())
+        self.assertIn("1 event since the dump came back", self.restore())
         file = "%s/%s" % (self.sql("SHOW data_directory"), self.sql("CHECKPOINT; SELECT pg_relation_filepath('webhook_inbox')"))
         self.host.run("rm " + file)
         self.assertIn("sudo hookonce backup restore", self.host.run("hookonce causes", code=None))
@@ -122,7 +129,7 @@ class Details(Site):
         self.host.run("previous forward pause shop --note earlier; previous backup run; sleep 1")
         hook.wait_for(lambda: self.deliver("evt_old") and "evt_old" in self.sql("SELECT event_id FROM webhook_inbox"), 120, "a delivery")
         report = self.restore()
-        self.assertIn("1 event since the dump came back. Others may be missing, because the copies are complete only since", report)
+        self.assertIn("1 event since the dump came back", report)
         self.assertIn("restore_gap", self.host.run("hookonce causes"))
         self.assertEqual(self.host.run("hookonce backup resume"), "billing is resumed\nshop stays paused: an operator has paused it\n")
         self.deliver_and_forward("evt_later")
@@ -159,6 +166,20 @@ class Details(Site):
             self.restore()
             self.assertEqual(self.sql(PROPERTIES), dumped)
         self.assertEqual(self.sql("SELECT rolsuper FROM pg_roles WHERE rolname = 'hookonce'"), "f")
+
+    def test_a_setting_and_a_role_that_the_server_rejects(self):
+        self.sql("""CREATE ROLE reader; GRANT SELECT ON webhook_inbox TO reader; GRANT CONNECT ON DATABASE billing TO reader;
+                    ALTER ROLE reader IN DATABASE billing SET work_mem = '1MB'; ALTER DATABASE billing SET work_mem = '7MB';
+                    UPDATE pg_db_role_setting SET setconfig = '{TimeZone=Mars/Olympus}' || setconfig WHERE setrole = 0""")
+        self.dump()
+        self.deliver_and_forward("evt_next")
+        self.drop()
+        self.sql("DROP ROLE reader", "postgres")
+        report = self.restore()
+        skipped = re.findall("(?m)^skipped, because (.*?): (?:GRANT|ALTER) ", report)
+        self.assertEqual(sorted(skipped), ['invalid value for parameter "TimeZone": "Mars/Olympus"'] + 3 * ['role "reader" does not exist'])
+        self.assertEqual(self.sql("SHOW work_mem; SELECT has_function_privilege('public', 'hookonce_pad()', 'EXECUTE')"), "7MB\nf")
+        self.follow(report)
 
     def assertRefused(self, reason, command="sudo hookonce backup restore --yes", code=1):
         def state():
@@ -207,7 +228,7 @@ class Details(Site):
         self.sql("DROP TABLE webhook_inbox CASCADE; GRANT CREATE ON SCHEMA public TO hookonce")
         self.host.run("strace -o /dev/null -e trace=rename -e inject=rename:signal=KILL:when=2 hookonce backup restore --yes || true")
         self.sql(SITES_VIEW, "billing_old")
-        self.assertIn("none is missing", self.restore())
+        self.assertIn("1 event since the dump came back", self.restore())
         self.assertNotIn("ran as", self.host.run("cat /var/log/postgresql/*.log"))
 
     def test_behind_a_front(self):
@@ -219,7 +240,7 @@ class Details(Site):
         self.assertNotIn("reconcile billing", report)
 
     def test_the_web_servers_user_gets_no_privileges(self):
-        """doctor finds those that release 2.0.0 has granted, and its advice ends them."""
+        """doctor finds those that release 2.0.0 has granted, and setup --fastcgi ends them, but not those on an application's table."""
         self.host.run("hookonce setup --yes --start --cgi")
         self.dump()
         self.drop()
@@ -227,12 +248,11 @@ class Details(Site):
         self.assertNotIn("www-data", self.host.run("cd /; sudo -u postgres pg_dump -s billing"))
         self.assertIn("no unexpected roles", self.host.run("hookonce doctor", code=None))
         self.host.run("cd /; sudo -u postgres psql -Xq billing -v role=www-data -v purge=www-data -f /usr/local/share/doc/hookonce/db/roles.sql")
-        for interface in "--cgi", "--fastcgi":
-            self.host.run("hookonce setup --yes --start " + interface, code=None)
-            said = " ".join(self.host.run("hookonce doctor", code=None).split())
-            self.assertNotIn("no unexpected roles", said)
-        self.sql(re.search(r"REVOKE ALL ON ALL TABLES.*?FUNCTIONS.*?;", said)[0])
-        self.assertNotRegex(self.host.run("cd /; sudo -u postgres pg_dump -s billing"), "ON (TABLE|SEQUENCE|FUNCTION).*www-data")
+        self.assertNotIn("no unexpected roles", self.host.run("hookonce doctor", code=None))
+        self.sql('CREATE TABLE orders (); GRANT SELECT ON orders TO "www-data"')
+        self.assertIn("the privileges that a restore had granted to www-data", self.host.run("hookonce setup --yes --start --fastcgi", code=None))
+        self.assertEqual(re.findall("ON (?:TABLE|SEQUENCE|FUNCTION) (.*) TO .www-data", self.host.run("cd /; sudo -u postgres pg_dump -s billing")),
+                         ["public.orders"])
         self.assertIn("no unexpected roles", self.host.run("hookonce doctor", code=None))
 
     def test_a_site_that_has_moved_to_the_web_servers_user_since_the_dump(self):
@@ -290,11 +310,19 @@ class Kills(Site):
         self.assertEqual(self.databases(), ["billing", "billing_old"])
 
     def test_a_newer_dump_does_not_cost_the_copies(self):
-        """The command is killed once it has renamed the databases, so the next dump lacks evt_after."""
-        self.host.run("setsid hookonce backup restore --yes >/dev/null 2>&1 & echo $! >pid; until [ -e %s/restored ]; do sleep 0.01; done\n"
-                      "kill -KILL $(cat pid)" % KEPT)
+        """pg_hba.conf refuses the copy's name, and the command is killed once it has renamed the databases. The restored one then lacks
+        evt_late, and takes no event that could pass it."""
+        self.admit_only_to_billing()
+        self.sql(LATE_OBSTACLE)
         self.dump()
-        self.assertNotIn("evt_after", self.host.run("pg_restore -f - %s/latest.dump" % DUMPS))
+        self.deliver_and_forward("evt_late")
+        self.host.run("setsid hookonce backup restore --yes >/dev/null 2>&1 & echo $! >pid")
+        hook.wait_for(lambda: self.sql("SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'", "postgres"), 120, "the copy of evt_late")
+        self.host.run("kill -KILL $(cat pid)")
+        self.sql("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE wait_event = 'PgSleep'; DROP ROLE storing", "postgres")
+        self.assertEqual(self.databases(), ["billing", "billing_old"])
+        self.assertFalse(self.deliver("evt_refused"))
+        self.assertIn("has lost 1 of the events since", self.host.run("sleep 1; hookonce backup run", code=1))
         self.follow(self.restore())
 
     def kill_when(self, condition, release):

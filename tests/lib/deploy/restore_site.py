@@ -17,20 +17,28 @@ import senders
 
 DUMPS = "/var/backups/hookonce"
 KEPT = "/var/lib/hookonce/spool/kept"
-# Stripe's API, whose list of events is a file, and the routes, which note each effect. Only the route "marked" has marks.
+# Stripe's API, whose list of events is a file, and the routes, which note each effect. Only the route "marked" has marks. It
+# omits its confirmation for an event whose id has "plain", and reports the flags that follow "flag_" in an id. While the file
+# "broken" exists, an event whose id has "bad" fails, except at the route "mail".
 SERVER = """
-import http.server, json, threading
+import http.server, json, os, threading
 marks, lock = set(), threading.Lock()
 class Handler(http.server.SimpleHTTPRequestHandler):
     def do_POST(self):
         body, key = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.headers["Hookonce-Key"]
+        name = body.get("id") or body["events"][0]["id"]
+        if "bad" in name and self.path != "/mail" and os.path.exists("broken"):
+            return self.send_error(500)
+        has_marks = self.path == "/marked" and "plain" not in name
         with lock, open(self.path.strip("/"), "a") as file:
-            if self.path != "/marked" or key not in marks:
-                print(body.get("id") or body["events"][0]["id"], file=file)
+            if not has_marks or key not in marks:
+                print(name, file=file)
             marks.add(key)
         self.send_response(200)
-        if self.path == "/marked":
+        if has_marks:
             self.send_header("Hookonce-Applied", key)
+        if "flag_" in name:
+            self.send_header("Hookonce-Library", "node/9.0.0; function; " + name.split("flag_")[1])
         self.end_headers()
 http.server.ThreadingHTTPServer(("127.0.0.1", 3001), Handler).serve_forever()
 """
@@ -42,6 +50,13 @@ path = /hookonce/shop
 provider = shopify
 secret = file:/etc/hookonce.billing.secret
 forward = http://127.0.0.1:3001/shop
+"""
+# Webflow's events have no ids, so a state that returns has the id that it had before.
+STATES = """[endpoint stock]
+path = /hookonce/stock
+provider = webflow
+secret = file:/etc/hookonce.billing.secret
+forward = http://127.0.0.1:3001/stock
 """
 
 
@@ -96,6 +111,13 @@ class Site(unittest.TestCase):
         signature = base64.b64encode(senders.mac(hook.SECRET.encode(), body, "sha256")).decode()
         return self.post(name, "/hookonce/shop", body, {"X-Shopify-Webhook-Id": name, "X-Shopify-Topic": "orders/paid", "X-Shopify-Hmac-Sha256": signature})
 
+    def state(self, item: str, quantity: int) -> bool:
+        """Needs STATES. The route notes ITEM:QUANTITY."""
+        name, now = "%s:%d" % (item, quantity), str(int(time.time() * 1000))
+        body = json.dumps({"id": name, "triggerType": "ecomm_inventory_changed", "payload": {"id": item, "quantity": quantity}}).encode()
+        signature = senders.mac(hook.SECRET.encode(), now.encode() + b":" + body, "sha256").hex()
+        return self.post(name, "/hookonce/stock", body, {"X-Webflow-Timestamp": now, "X-Webflow-Signature": signature})
+
     def forwarded(self, route: str = "route") -> list[str]:
         effects = self.host.path("/var/api", route)
         return effects.read_text().split() if effects.exists() else []
@@ -105,6 +127,18 @@ class Site(unittest.TestCase):
 
     def await_forwards(self) -> None:
         hook.wait_for(lambda: self.drain() or not json.loads(self.host.run("hookonce forward list --json 2>/dev/null")), 120, "the forwards")
+
+    def await_messages(self) -> None:
+        """Until every message is sent or dead-lettered."""
+        unsent = """SELECT FROM outbox WHERE published_at IS NULL AND sink IS NULL
+                       AND (SELECT bool_and(state = 'dead') FROM hookonce_queue WHERE message_id = id) IS NOT TRUE"""
+        hook.wait_for(lambda: self.drain() or self.sql("SELECT EXISTS (%s)" % unsent) == "f", 120, "the messages")
+
+    def write_message(self, key: str | None, is_sent: bool = True) -> None:
+        self.sql("""INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, idempotency_key)
+                    VALUES ('customer', '{0}', 'told', '{{"new": true}}', nullif('{0}', ''))""".format(key or ""))
+        if is_sent:
+            self.await_messages()
 
     def deliver_and_forward(self, name: str) -> None:
         hook.wait_for(lambda: self.deliver(name), 120, "a delivery")
@@ -127,10 +161,26 @@ class Site(unittest.TestCase):
     def drop(self) -> None:
         self.host.run("cd /; sudo -u postgres dropdb --force billing")
 
+    def admit_only_to_billing(self) -> None:
+        self.host.path(self.sql("SHOW hba_file")).write_text("local all postgres peer\nlocal billing all peer\n")
+        self.sql("SELECT pg_reload_conf()")
+
+    def resume(self) -> None:
+        self.host.run("hookonce backup resume")
+        self.await_forwards()
+
+    def open_reviews(self, reason: str) -> list[str]:
+        return self.sql("SELECT id FROM webhook_reviews WHERE reason = '%s' AND resolved_at IS NULL" % reason).split()
+
     def follow(self, report: str) -> None:
-        """Types the remaining steps of a restore that lacks nothing. Until its step, no forward is sent. None is ever sent twice."""
+        """Takes the remaining steps of a restore that lacks nothing. Until its step, no forward is sent. None is ever sent twice."""
         before = self.forwarded()
-        self.assertIn("came back, and none is missing", report)
+        self.assertNotRegex(report, "could not be stored|are damaged|only the former database has")
+        reviews = re.findall(r"Review (\d+) of the endpoint", report)
+        self.assertEqual(sorted(reviews), sorted(self.open_reviews("restore_gap")))
+        self.assertGreaterEqual(len(reviews), 2)
+        for review in reviews:
+            self.host.run("hookonce review resolve %s --note 'all events came back'" % review)
         for command in re.findall(r"(?m)^     (sudo .*)", report):
             if command.endswith("backup resume"):
                 self.drain()
