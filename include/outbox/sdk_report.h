@@ -21,6 +21,9 @@ enum sdk_flag {
     SDK_SECOND_CALL = 1 << 7,
     SDK_DUPLICATE = 1 << 8,
     SDK_REPEATABLE_READ = 1 << 9,
+    SDK_INCOMPLETE_ROLLBACK = 1 << 10,
+    SDK_EXITED = 1 << 11,
+    SDK_OWN_TRANSACTION = 1 << 12,
 };
 
 struct sdk_report {

@@ -55,7 +55,7 @@ struct sink_message {
 struct sink_result {
     bool delivered;
     enum forward_echo echo;   /* of a forward's key */
-    struct sdk_report report; /* from an HTTP response with ECHO_KEY; else zeroed */
+    struct sdk_report report; /* from HTTP with ECHO_KEY; else at most SDK_NO_ROLLBACK */
     bool failed_itself;       /* the receiver reported a failure, not a gateway or a timeout */
     bool gave_text;           /* the body is success_text, or lists one of the events */
     bool wrong_text;          /* the status is a success, but the body is not the expected text */

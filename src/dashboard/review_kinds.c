@@ -28,7 +28,7 @@ static const struct review_kind kinds[] = {
      "Resolving accepts it as applied.",
      CHOICES_REPLAY},
     {REVIEW_NO_ROLLBACK, "Table cannot roll back",
-     "The application applied a forward, but wrote to a table that cannot roll back, such as a MyISAM table. If a forward fails after such a write, its retry repeats the write. Convert the tables to InnoDB, then resolve the review. It reopens if this happens again.",
+     "During a forward, the application wrote to a table that cannot roll back, such as a MyISAM table. If a forward fails after such a write, its retry repeats the write. Convert the tables to InnoDB, then resolve the review. It reopens if this happens again.",
      CHOICES_RESOLVE},
     {"payment_for_void_invoice", "Payment for a void invoice",
      "A payment arrived for an invoice that had been voided, and was not booked. Check with the "

@@ -30,7 +30,7 @@ struct sdk_notes {
     char stored[SDK_REPORT_MAX];
     bool changed; /* a confirmation has differed from the stored library */
     struct sdk_report latest;
-    int64_t no_rollback_row; /* outbox.id of a forward that was confirmed with the flag; 0: none */
+    int64_t no_rollback_row; /* outbox.id of a forward whose response had the flag; 0: none */
     int64_t next_store;      /* clock_ms */
     bool warned;             /* the log has reported a failure */
 };

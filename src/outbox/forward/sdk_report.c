@@ -22,6 +22,9 @@ static const struct {
     {"second-call", SDK_SECOND_CALL},
     {"repeatable-read", SDK_REPEATABLE_READ},
     {"duplicate", SDK_DUPLICATE},
+    {"incomplete-rollback", SDK_INCOMPLETE_ROLLBACK},
+    {"exited", SDK_EXITED},
+    {"own-transaction", SDK_OWN_TRANSACTION},
 };
 
 /* The names under which the libraries of src/sdk report. */
@@ -105,6 +108,8 @@ const char *sdk_report_failure(const struct sdk_report *report)
         return "the route called once() again, and that call's work did not run: do all work in one call";
     if (report->flags & SDK_FAILED_AFTER_COMMIT)
         return "a job or callback failed after the commit: see the application's log";
+    if (report->flags & SDK_INCOMPLETE_ROLLBACK)
+        return "an earlier attempt failed after it wrote to a table that cannot roll back: check this event's rows";
     return NULL;
 }
 

@@ -121,6 +121,15 @@ class Reports(health_case.Case):
         self.confirm(CURRENT + "; no-rollback")
         self.assertIn("no_rollback", self.codes())
 
+    @hook.long
+    def test_an_incomplete_rollback_opens_a_review_for_its_event(self):
+        self.confirm(CURRENT + "; no-rollback")
+        self.confirm(CURRENT + "; no-rollback; incomplete-rollback")
+        reviews = {review["reason"]: json.dumps(review) for review in json.loads(self.ok("review", "--json"))}
+        self.assertEqual(set(reviews), {"no_rollback", "applied_with_error"})
+        self.assertIn("evt_2", reviews["applied_with_error"])
+        self.assertIn("an earlier attempt failed after it wrote to a table that cannot roll back", reviews["applied_with_error"])
+
     @hook.slow
     def test_removed_library_is_forgotten(self):
         self.confirm("")
