@@ -16,7 +16,7 @@ IN_LARAVEL = "sdk/test_php_laravel.py::"
 
 MUTANTS = {
     1: (
-        ("PDO commits after die()", [(PDO, "($exitIsSuccess || http_response_code() !== self::NO_STATUS)", "true")],
+        ("PDO commits after die()", [(PDO, "$exitIsSuccess || http_response_code() !== self::NO_STATUS", "true")],
          [MIDDLEWARES + "PdoPostgreSQL::test_die_is_retried"]),
         ("PDO ignores the Status header", [(FORWARD, "$header === false || headers_sent()", "true")],
          [MIDDLEWARES + "PdoPostgreSQL::test_a_status_header_alone"]),
@@ -41,6 +41,9 @@ MUTANTS = {
          [IN_MYSQLI + "test_work_that_hides_errors_is_not_confirmed"]),
         ("mysqli ignores a refused begin_transaction()", [(MYSQLI, "$this->query(self::COUNT_BEGINS) !== $begins", "false")],
          [IN_MYSQLI + "test_the_work_cannot_end_the_transaction"]),
+        ("mysqli misses an error during foreach", [(MYSQLI_GUARD, "'~^.*?", "'~^mysqli.*?")], [CONFORMANCE + "MysqliFunction_MariaDB::test_an_error_between_rows"]),
+        ("PDO misses an error between rows", [(GUARD, "($this->results[$statement] ?? false) &&", "false &&")],
+         [CONFORMANCE + "SilentPdoFunction_MariaDB::test_an_error_between_rows"]),
         ("Doctrine commits without a flush", [(ORM, "$this->manager->flush();", "true;")], [DOCTRINE + "test_work_that_commits"]),
         ("Doctrine writes a change that the work has dropped", [(ORM, "$this->isLastFlush = true;", "")], [DOCTRINE + "test_work_that_fails"]),
         ("Doctrine confirms entities that were cleared", [(ORM, "$this->pendingLevel > 0", "false")], [DOCTRINE + "test_work_that_fails"]),
@@ -63,6 +66,8 @@ MUTANTS = {
         ("PHP reads an old snapshot", [(FORWARD, "($this->query)('SET TRANSACTION ISOLATION LEVEL READ COMMITTED');", "")],
          [CONFORMANCE + "PdoFunction_MariaDB::test_lock_and_sum"]),
         ("mysqli lets the work commit", [(MYSQLI, '"XA START $this->xid"', "'BEGIN'")], [IN_MYSQLI + "test_the_work_cannot_end_the_transaction"]),
+        ("mysqli lets a wrapper reconnect", [(MYSQLI_GUARD, "throw $isLost ?", "throw false ?")], [CONFORMANCE + "MysqliFunction_MariaDB::test_lost_connection"]),
+        ("PDO lets a wrapper reconnect", [(GUARD, "$this->onError?->__invoke($errorInfo);", "")], [CONFORMANCE + "SilentPdoFunction_MariaDB::test_lost_connection"]),
         ("Doctrine continues on a new connection", [(DBAL, "$this->guard->isActive && $this->guard->refuse(", "false && $this->guard->refuse(")],
          [DOCTRINE + "test_work_that_fails"]),
         ("Doctrine keeps the entities of failed work", [(ORM, "$this->hasWorked && $this->manager->clear();", "")],
@@ -81,6 +86,9 @@ MUTANTS = {
          [IN_LARAVEL + "Use::test_the_secret_survives_a_cached_configuration"]),
     ),
     9: (
+        ("PHP forgets the write of a failed attempt", [(FORWARD, "$this->insert($this->idEndingIn('-no-rollback'));", "")],
+         [CONFORMANCE + "MysqliFunction_MariaDB::test_the_myisam_write_of_a_failed_attempt_is_reported"]),
+        ("PHP does not name an exit", [(FORWARD, "self::hasCrashed() || $this->flag('exited');", "")], [CONFORMANCE + "MysqliFunction_MariaDB::test_exit_is_named"]),
         ("Laravel hides after-commit callbacks", [(LARAVEL, "$this->jobs->watchCallbacks();", "")],
          [IN_LARAVEL + "Jobs::test_after_commit_callbacks_are_reported"]),
     ),
@@ -89,5 +97,13 @@ MUTANTS = {
          [IN_LARAVEL + "Jobs::test_nothing_leaks_to_later_requests"]),
         ("Laravel uses READ COMMITTED with a binary log of statements", [(FORWARD, "in_array('STATEMENT', $values, true)", "false")],
          [IN_LARAVEL + "OnMariaDB::test_a_binary_log_of_statements_keeps_the_isolation_level"]),
+    ),
+    11: (
+        ("mysqli leaves a closed connection's rows locked", [(MYSQLI, "$this->kill && self::inMode(", "false && self::inMode(")],
+         [IN_MYSQLI + "test_a_persistent_connection_keeps_no_lock"]),
+        ("mysqli calls the error handler for every level", [(MYSQLI_GUARD, "ErrorMask::ofCurrentHandler()", "E_ALL")],
+         [IN_MYSQLI + "test_the_handler_gets_the_levels_that_it_is_registered_for"]),
+        ("PHP looks for its marks in the work's database", [(FORWARD, "$this->database ??= $this->selectedDatabase();", "")],
+         [IN_MYSQLI + "test_the_code_after_the_work_keeps_its_database"]),
     ),
 }

@@ -60,10 +60,16 @@ MUTANTS = {
         ("Python's backlog takes the whole pool", [(SLOTS, "max(1, size // 2)", "size")], [CONFORMANCE + "Psycopg2_PostgreSQL::test_backlog"]),
     ),
     9: (
+        ("Python forgets the write of a failed attempt", [(TRANSACTION, "await self.execute(INSERT_NO_ROLLBACK)", "pass")],
+         [CONFORMANCE + "DjangoDecorator_MariaDB::test_the_myisam_write_of_a_failed_attempt_is_reported"]),
         ("Python hides a failed callback", [(TRANSACTION, 'has failed")\n            self.forward.flag("failed-after-commit")', 'has failed")')],
          [CONFORMANCE + "DjangoFunction_SQLite::test_failed_callback"]),
     ),
     10: (
         ("Django uses READ COMMITTED with a binary log of statements", [(TRANSACTION, '"STATEMENT"', '""')], [WORK + "test_django_on_mariadb"]),
+    ),
+    11: (
+        ("Python looks for its marks in the work's database", [(TRANSACTION, "database = await self._selected_database()", "database = None")],
+         [CONFORMANCE + "DjangoDecorator_MariaDB::test_another_database"]),
     ),
 }

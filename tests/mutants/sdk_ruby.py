@@ -40,6 +40,8 @@ MUTANTS = {
         ("Ruby lets a backlog take the whole pool", [(SLOTS, "(pool.size + 1) / 2", "pool.size")], [FUNCTION + "test_backlog"]),
     ),
     9: (
+        ("Ruby forgets the write of a failed attempt", [(MARKS, "= insert_row(no_rollback(key))", "= key")],
+         [MIDDLEWARE + "test_the_myisam_write_of_a_failed_attempt_is_reported"]),
         ("Ruby hides a job from an after_commit callback", [(JOBS, "@deferred = true if @state.committed?", "")],
          [OWN + "Function::test_a_job_from_an_after_commit_callback_is_reported"]),
         ("Ruby hides a job that could not be enqueued", [(TRANSACTION, "if errors.any?", "if false")],
@@ -48,5 +50,8 @@ MUTANTS = {
     10: (
         ("Rails uses READ COMMITTED with a binary log of statements", [(TRANSACTION, "values.include?('STATEMENT')", "false")],
          [OWN + "CopiedConcern::test_with_a_binary_log_of_statements"]),
+    ),
+    11: (
+        ("Ruby looks for its marks in the work's database", [(MARKS, "if name && name != database", "if false")], [MIDDLEWARE + "test_another_database"]),
     ),
 }

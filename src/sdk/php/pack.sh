@@ -22,8 +22,8 @@ laravel() {
     bundle ApplyOnce Laravel/ApplyOnce.in Forward Guard Statement Transaction | sed 's/^final class Transaction /final class ApplyOncePdo /'
 }
 
-build examples/php/once.php bundle Copied once Call Adapter PdoAdapter MysqliAdapter MysqliGuard DbalAdapter OrmAdapter \
-    RejectedKey Forward Guard -- Transaction Statement
+build examples/php/once.php bundle Copied once Call Adapter PdoAdapter MysqliAdapter MysqliGuard ErrorMask DbalAdapter OrmAdapter \
+    ConnectionLost RejectedKey Forward Guard -- Transaction Statement
 build examples/php/OncePDO.php bundle Once OncePDO Forward Guard Statement
 build examples/php/webhook_marks.sql cat webhook_marks.sql
 build examples/laravel/ApplyOnce.php laravel

@@ -1,13 +1,20 @@
 <?php
 
 // A script with php_route.php and once.php beside it. With PROCEDURAL, it calls mysqli's functions, ignores what they
-// return, and has autocommit off around once().
+// return, and has a persistent connection with autocommit off around once().
 
 require 'once.php';
 require 'php_route.php';
 
+function settings(): array
+{
+    return [getenv('PROCEDURAL') ? 'p:127.0.0.1' : '127.0.0.1', getenv('APP_USER'), '', 'app', (int) getenv('APP_DATABASE_PORT')];
+}
+
 class Database
 {
+    private array $rows = [];
+
     public function __construct(private mysqli $db, private bool $isWork)
     {
     }
@@ -15,6 +22,18 @@ class Database
     public function run(string $sql): void
     {
         getenv('PROCEDURAL') ? mysqli_query($this->db, $sql) : $this->db->query($sql);
+    }
+
+    public function stream(string $sql): void
+    {
+        foreach ($this->db->query($sql, MYSQLI_USE_RESULT) as $row) {
+            $this->rows[] = $row;
+        }
+    }
+
+    public function reconnect(): void
+    {
+        $this->db->real_connect(...settings());
     }
 
     public function insert(string $name): void
@@ -64,11 +83,12 @@ class Database
 }
 
 record_key();
+throw_for_warnings();
 if (!has_valid_signature()) {
     return http_response_code(400);
 }
 getenv('PROCEDURAL') && mysqli_report(MYSQLI_REPORT_OFF);
-$db = new mysqli('127.0.0.1', getenv('APP_USER'), '', 'app', (int) getenv('APP_DATABASE_PORT'));
+$db = new mysqli(...settings());
 getenv('PROCEDURAL') && !isset(event_object()->plain) && mysqli_autocommit($db, false);
 $once = fn (callable $work) => Hookonce\once($_SERVER, $db, fn (mysqli $tx) => $work(new Database($tx, isWork: true)));
 $headers = call_explicitly($once, new Database($db, isWork: false));

@@ -15,6 +15,8 @@ function connect(): PDO
 
 class Database
 {
+    private array $rows = [];
+
     public function __construct(private PDO $pdo)
     {
     }
@@ -22,6 +24,14 @@ class Database
     public function run(string $sql): void
     {
         getenv('SILENT') ? $this->pdo->query($sql) : $this->pdo->prepare($sql)->execute();
+    }
+
+    public function stream(string $sql): void
+    {
+        $this->pdo->setAttribute(PDO::MYSQL_ATTR_USE_BUFFERED_QUERY, false);
+        foreach ($this->pdo->query($sql) as $row) {
+            $this->rows[] = $row;
+        }
     }
 
     public function begin(): void
@@ -53,6 +63,7 @@ class Database
 }
 
 record_key();
+throw_for_warnings();
 $db = connect();
 $once = fn (callable $work) => Hookonce\once($_SERVER, $db, fn (PDO $tx) => $work(new Database($tx)));
 if (!file_exists('OncePDO.php')) {

@@ -35,6 +35,16 @@ function ignoring_errors(callable $call): void
     }
 }
 
+/** Registers the error handler that the step "deprecation" expects. */
+function throw_for_warnings(): void
+{
+    if (in_array(['deprecation'], event_object()->steps ?? [], true)) {
+        error_reporting(E_ALL);
+        ini_set('display_errors', '0');
+        set_error_handler(fn (int $level, string $text) => throw new ErrorException($text), E_ALL & ~E_DEPRECATED);
+    }
+}
+
 function event_object(): object
 {
     return json_decode(file_get_contents('php://input'))->data->object;
@@ -72,6 +82,10 @@ function run_steps(object $db, array $steps): void
             'stall' => end_in(stall()),
             'close' => $db->close(),
             'after commit' => $db->afterCommit($inner),
+            'stream' => $db->stream($argument),
+            'reconnect' => $db->reconnect(),
+            'deprecation' => trim(null),
+            'exit' => exit,
         };
     }
 }

@@ -20,7 +20,7 @@ An adapter is a subclass of stack_apps.Application. Its install() creates webhoo
     forbids_commits   True if MySQL refuses every statement of the work that would begin or end a transaction
     marks           the table of marks, if webhook_marks is only a view of it
     exempt          {name of a test: the reason why it cannot apply}
-    lacks, refuses  see tests/lib/apps/stack_behaviours.py, which also describes the events that bring their own work
+    lacks, refuses, habits  see tests/lib/apps/stack_behaviours.py, which also describes the events that bring their own work
 
 The application gets APP_DATABASE, APP_SERVER, PORT, STRIPE_WEBHOOK_SECRET and HOOKONCE_SECRET, which has white space around it.
 The first start also gets MIGRATE. A request during the set-up needs stack_signer.headers(). The application must outlive
@@ -57,7 +57,7 @@ from applicable import needs, only_if, pruned
 from example_apps import checkout, orders
 from forward_case import STRIPE, Forward
 from library_version import VERSION
-from stack_behaviours import STALL, A, Behaviours, NoSecret, Steps, flags
+from stack_behaviours import RAISE, STALL, A, B, Behaviours, NoSecret, Steps, flags, sql
 from stack_case import server, tearDownModule  # noqa: F401
 from stack_crashes import Crashes
 from stack_signer import KEY, SECRET
@@ -371,7 +371,7 @@ class WithInnoDB(Adapter):
         return value
 
 
-class OnMariaDB(WithInnoDB):
+class OnMariaDB(Steps, WithInnoDB):
     def use_engine(self, table, engine):
         self.alter("ALTER TABLE %s ENGINE = %s" % (table, engine), "ALTER TABLE %s ENGINE = InnoDB" % table)
 
@@ -413,6 +413,42 @@ class OnMariaDB(WithInnoDB):
         self.assertConfirmed(self.post(), "no-rollback")
         self.assertDuplicate(self.post())
 
+    def test_the_myisam_write_of_a_failed_attempt_is_reported(self):
+        """The retry writes nothing, as in a route that has found its earlier row."""
+        self.use_engine("orders", "MyISAM")
+        for _ in range(2):
+            failed = self.play([A, RAISE])
+            self.assertOutcome(failed, 5)
+        if self.stack.library in ("pdo", "mysqli", "laravel", "wordpress"):
+            self.assertIn("no-rollback", flags(failed))
+        for is_duplicate in False, True:
+            response = self.play([])
+            self.assertOutcome(response, 2, KEY)
+            self.assertLibrary(response, "no-rollback", "incomplete-rollback", duplicate=is_duplicate)
+        self.assertLibrary(self.play([], OTHER_KEY))
+
+    @needs("sql")
+    def test_another_database(self):
+        """It has a table of marks too, which must stay empty."""
+        self.alter("CREATE DATABASE forum; CREATE TABLE forum.%s LIKE %s" % ((self.stack.marks,) * 2), "DROP DATABASE forum")
+        self.assertRolledBack(self.play([A, sql("USE forum"), RAISE]))
+        for _ in range(2):
+            self.assertOutcome(self.play([A, sql("USE forum")]), 2, KEY)
+        self.assertOutcome(self.play([B], OTHER_KEY), 2, OTHER_KEY)
+        self.assertEqual((self.rows(), self.store.sql("SELECT id FROM forum." + self.stack.marks)), ("ab", []))
+
+    @needs("sql")
+    def test_an_error_between_rows(self):
+        read = ["stream" if "stream" in self.stack.habits else "sql", "SELECT (SELECT 1 UNION SELECT n) FROM (SELECT 1 AS n UNION ALL SELECT 2) AS numbers"]
+        self.assertRolledBack(self.play([A, read, B]))
+        if self.store.driver not in self.stack.errors_unseen:
+            self.assertRolledBack(self.play([A, ["catch", [read]]]))
+
+    @needs("close")
+    def test_a_closed_connection_keeps_no_lock(self):
+        self.assertRolledBack(self.play([A, ["close"]]))
+        hook.wait_for(lambda: not self.store.sql("DO sleep(0.11); SELECT 1 FROM information_schema.innodb_trx WHERE trx_rows_modified > 0"), what="the rollback")
+
     @only_if(lambda stack, kind: kind is MariaDB)
     def test_aria_marks_are_refused(self):
         self.use_engine(self.stack.marks, "Aria")
@@ -428,8 +464,8 @@ class OnMariaDB(WithInnoDB):
         """The test plays the duplicate. It has written more rows, so the server rolls back the application's transaction."""
         self.alter("CREATE TRIGGER waits BEFORE INSERT ON orders FOR EACH ROW UPDATE customers SET id = id", "DROP TRIGGER waits")
         with ThreadPoolExecutor() as threads, self.store.connect("app") as connection, connection.cursor() as cursor:
-            for sql in "BEGIN", "INSERT INTO scratch VALUES (0)" + ", (0)" * 99, "UPDATE customers SET id = id":
-                cursor.execute(sql)
+            for statement in "BEGIN", "INSERT INTO scratch VALUES (0)" + ", (0)" * 99, "UPDATE customers SET id = id":
+                cursor.execute(statement)
             cursor.execute("DO 0")  # the process list may show a statement even after its response
             response = threads.submit(self.post)
             hook.wait_for(lambda: self.store.sql("SELECT 1 FROM information_schema.processlist WHERE info LIKE 'UPDATE customers%'"), what="the work")

@@ -107,6 +107,47 @@ class OnMariaDB(unittest.TestCase):
                     self.assertEqual(self.work(code, mode, before, "echo json_encode($seen);"), KEY + expected)
                     self.assertStored("a", 1)
 
+    def test_the_handler_gets_the_levels_that_it_is_registered_for(self):
+        """Whatever error_reporting() says, and also for a silenced call."""
+        code = """$undefined; $none = $undefined; @trim(null); date_default_timezone_set('none'); $tx->query($duplicate);
+            foreach ([E_USER_WARNING, E_USER_NOTICE, E_USER_DEPRECATED] as $level) trigger_error('mine', $level);"""
+        for mask in "E_ALL", "E_ALL & ~E_DEPRECATED", "E_ALL & ~E_WARNING & ~E_NOTICE", "E_USER_NOTICE", "E_ERROR":
+            for reporting in "E_ALL", "0":
+                with self.subTest(mask, reporting=reporting):
+                    before = """ini_set('display_errors', '0'); error_reporting(%s); $seen = [];
+                        set_error_handler(function ($level) use (&$seen) { $seen[] = $level; }, %s);""" % (reporting, mask)
+                    after = "trigger_error('later', E_USER_WARNING); echo json_encode($seen);"
+                    expected = self.php(before + "$tx = $db;" + code + after, WARNINGS)
+                    self.assertEqual(len(json.loads(expected)), {"E_ALL": 8, "E_ALL & ~E_DEPRECATED": 7, "E_USER_NOTICE": 1, "E_ERROR": 0}.get(mask, 5))
+                    self.assertEqual(self.work(code, WARNINGS, before, after), KEY + expected)
+
+    def test_a_lost_connection_reaches_the_route_as_mysqlis_exception(self):
+        printed = self.work("ignore(fn () => $tx->query('KILL CONNECTION_ID()')); echo 'went on';")
+        self.assertRegex(printed, "^mysqli_sql_exception: (Connection was killed|MySQL server has gone away)$|interrupted")
+        self.assertStored("", 0)
+
+    def test_the_code_after_the_work_keeps_its_database(self):
+        printed = self.work("$tx->select_db('mysql');", after="echo $db->query('SELECT DATABASE()')->fetch_row()[0];")
+        self.assertEqual(printed, KEY + "mysql")
+        self.assertStored("a", 1)
+
+    def test_a_persistent_connection_keeps_no_lock(self):
+        """The visitor comes after all destructors, while PHP's pool still has the connection."""
+        before = """$connect = fn ($host) => new mysqli($host, 'root', '', 'app', (int) getenv('PORT')); $db = $connect('p:127.0.0.1');"""
+        after = """$visitor = $connect('127.0.0.1'); $visitor->query('SET innodb_lock_wait_timeout = 5');
+            ob_start(fn () => ' visited: ' . (int) $visitor->query('DELETE FROM orders'));"""
+        for code, error in (("mysqli_close($tx);", "call mysqli_close.. after once"), ("mysqli_close($tx); throw new DomainException('no');", "no"),
+                            ("$GLOBALS['unread'] = $tx->query('SELECT 1', MYSQLI_USE_RESULT);", "out of sync")):
+            with self.subTest(code):
+                self.assertRegex(self.work(code, before=before, after=after), "(?s)%s.* visited: 1$" % error)
+
+    def test_a_persistent_connection_that_the_work_has_opened_again_stays_usable(self):
+        before = "$connect = fn () => new mysqli('p:127.0.0.1', 'root', '', 'app', (int) getenv('PORT')); $db = $connect();"
+        code = """mysqli_close($tx); $seen = [$again = $GLOBALS['connect']()];
+            for ($i = 0; $i < 5; $i++) $seen[] = $again->prepare("INSERT INTO orders VALUES ('never executed')");"""
+        self.assertIn("must not close", self.work(code, before=before, after="insert($seen[0], 'z');"))
+        self.assertStored("z", 0)
+
     def test_the_work_cannot_end_the_transaction(self):
         calls = ("$tx->commit()", "mysqli_commit($tx)", "$tx->rollback()", "$tx->begin_transaction()", "$tx->query('LOCK TABLES orders WRITE')",
                  "$tx->autocommit(false) && $tx->autocommit(true)", "$tx->prepare('COMMIT')->execute()", "$tx->multi_query('DO 1; COMMIT')")

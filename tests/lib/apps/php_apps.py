@@ -35,6 +35,9 @@ def guide(page, heading):
     return guides.blocks(page, heading)[0]
 
 
+HABITS = "stream", "reconnect", "deprecation", "exit"
+
+
 class Php(Application):
     lacks = {"parallel": "a PHP request has one thread", "pool read": "each PHP process has a connection of its own"}
 
@@ -60,6 +63,7 @@ class Php(Application):
 
 class Pdo(Php):
     source, files = "pdo_app.php", ("php/once.php", "php/OncePDO.php")
+    habits = HABITS
     lacks = {**Php.lacks, "invalid": "PDO has no models", "close": "a PDO cannot be closed", "after commit": "PDO has no callbacks"}
 
     def set_up(self):
@@ -78,7 +82,7 @@ class SilentPdo(Pdo):
 
 class Mysqli(Php):
     """Its PHP has no PDO."""
-    source, forbids_commits = "mysqli_app.php", True
+    source, forbids_commits, habits = "mysqli_app.php", True, HABITS
     lacks = {**Php.lacks, "invalid": "mysqli has no models", "after commit": "mysqli has no callbacks"}
     refuses = dict.fromkeys(("helper commits", "helper rolls back"), "the library cannot intercept the statements of a mysqli connection")
 
@@ -92,7 +96,7 @@ class Mysqli(Php):
 
 
 class Doctrine(Pdo):
-    source, files = "doctrine_app.php", ("php/once.php",)
+    source, files, habits = "doctrine_app.php", ("php/once.php",), ("exit",)
     lacks = {**Php.lacks, "after commit": "Doctrine has no such callbacks"}
 
     def set_up(self):
@@ -101,7 +105,7 @@ class Doctrine(Pdo):
 
 
 class Laravel(Php):
-    source, configures_level = "laravel_app.php", True
+    source, configures_level, habits = "laravel_app.php", True, ("exit",)
     PROVIDERS = ("Bus\\Bus", "Cache\\Cache", "Database\\Database", "Database\\Migration", "Filesystem\\Filesystem",
                  "Foundation\\Providers\\Composer", "Queue\\Queue", "View\\View")
 

@@ -24,7 +24,7 @@ class MysqliFunction(php_apps.Mysqli):
 
 
 class ProceduralMysqliFunction(MysqliFunction):
-    """It calls mysqli's functions, whose errors are return values, and has turned autocommit off."""
+    """It calls mysqli's functions, whose errors are return values, and has a persistent connection without autocommit."""
     variables = {"PROCEDURAL": "1"}
 
 

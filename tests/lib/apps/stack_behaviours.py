@@ -26,6 +26,13 @@ Each step is a list, and STEPS stands for a list of steps:
     ["close"]                   closes the session or connection that the work got
     ["after commit", STEPS]     registers the steps as the framework's after-commit callback; they use the ordinary handle
 
+These steps are the habits of old scripts, and only an adapter that lists them in its attribute habits has them:
+
+    ["stream", TEXT]            reads the rows of an unbuffered result in a loop
+    ["reconnect"]               opens the connection again, as a wrapper does after "server has gone away"
+    ["deprecation"]             does something deprecated. The error handler throws, but is not registered for that level
+    ["exit"]                    ends the script
+
 An adapter may have:
 
     lacks      {step: why the library has no such thing}; tests with that step are left out, as they are on SQLite
@@ -136,6 +143,25 @@ class Behaviours(Steps):
         self.assertRolledBack(self.play(steps))
         self.assertOutcome(self.play([["sleep", 100], D]), 2, KEY)
         self.assertEqual(self.rows(), "d")
+
+    @only_if(lambda stack, kind: kind.driver != "sqlite" and "sql" not in stack.lacks)
+    def test_lost_connection(self):
+        lose = sql("KILL CONNECTION_ID()" if self.store.driver == "mysql" else "SELECT pg_terminate_backend(pg_backend_pid())")
+        reconnect = [["catch", [["reconnect"]]]] * ("reconnect" in self.stack.habits)
+        self.assertRolledBack(self.play([A, ["catch", [lose]], ["catch", [B]], *reconnect, ["catch", [B]]]))
+        hook.wait_for(lambda: self.play([D]).status < 300, what="a new connection")
+        self.assertEqual(self.rows(), "d")
+
+    @only_if(lambda stack, kind: "deprecation" in stack.habits)
+    def test_an_error_that_the_handler_has_excluded(self):
+        self.assertOutcome(self.play([A, ["deprecation"], B]), 2, KEY)
+        self.assertEqual(self.rows(), "ab")
+
+    @only_if(lambda stack, kind: "exit" in stack.habits)
+    def test_exit_is_named(self):
+        response = self.play([A, ["exit"]])
+        self.assertRolledBack(response)
+        self.assertIn("exited", flags(response))
 
     def compare(self, name):
         steps, known = SAME_ROWS[name]

@@ -108,6 +108,8 @@ final class Call
         ob_start();
         try {
             $result = $this->db->perform($this->forward, $work);
+        } catch (ConnectionLost $lost) {
+            throw $lost->getPrevious() ?? new \RuntimeException("hookonce: rolled back: {$lost->getMessage()}");
         } finally {
             $output = (string) ob_get_clean();
             $this->guard->isActive = false;
@@ -144,6 +146,7 @@ final class Call
     private function afterExit(): void
     {
         $this->guard->isActive = false;
+        $this->forward->noteExit();
         $this->forward->rollBack([$this->db, 'rollBack']);
         error_log('hookonce: rolled back, because the script ended inside the work');
         if (!headers_sent() && http_response_code() < 300) {

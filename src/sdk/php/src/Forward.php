@@ -38,13 +38,19 @@ final class Forward
         . "SELECT current_setting('hookonce: the work must not commit')";
     private const SETTINGS = 'SHOW VARIABLES WHERE Variable_name IN '
         . "('log_bin', 'sql_log_bin', 'binlog_format', 'transaction_isolation', 'tx_isolation')";
+    /** The flags that say something about an attempt that has failed. */
+    private const FAILURE_FLAGS = ['no-rollback', 'exited', 'own-transaction'];
     /** How many requests' calls a long-running process remembers. */
     private const REMEMBERED_CALLS = 256;
 
     /** @var callable(string): (list<list<mixed>>|int) */
     private $query;
     private bool $isMysql;
+    /** The table of marks as the application names it, and as the library's statements must. */
+    private string $name;
     private string $table;
+    /** The database that MySQL's connection had selected before the work. */
+    private ?string $database = null;
     /** Whether a cursor guards the work. Otherwise a savepoint and, with a key, an unfinished row do. */
     private bool $usesCursor;
     /** True once the work may start: the mark is new, and the cursor or the savepoint is set. */
@@ -140,6 +146,12 @@ final class Forward
         }
     }
 
+    /** In a shutdown function: whether a fatal error has ended the script. */
+    public static function hasCrashed(): bool
+    {
+        return ((error_get_last()['type'] ?? 0) & (E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR)) !== 0;
+    }
+
     /** Another version of a framework may have renamed a private property, and the work would then go unguarded. */
     public static function requireProperties(string $class, string ...$names): void
     {
@@ -202,6 +214,7 @@ final class Forward
         }
         $this->call = (object) ['request' => $request, 'isRepeated' => false];
         $calls = array_slice([...$calls ?? [], $this->call], -self::REMEMBERED_CALLS);
+        $this->key === null || headers_sent() || header_remove('Hookonce-Library'); // That of a failed call.
     }
 
     /** After an attempt that has committed nothing, the request may call again. */
@@ -258,7 +271,7 @@ final class Forward
         string $table = 'webhook_marks',
         bool $keepsLevel = false,
     ): void {
-        [$this->query, $this->isMysql, $this->table] = [$query, $driver === 'mysql', $table];
+        [$this->query, $this->isMysql, $this->name, $this->table] = [$query, $driver === 'mysql', $table, $table];
         $this->usesCursor = $driver === 'pgsql' && $this->key !== null;
         if ($this->isMysql && !$this->avoidSnapshot($keepsLevel) && $this->key !== null) {
             $this->flag('repeatable-read');
@@ -289,12 +302,13 @@ final class Forward
     public function insertMark(): bool
     {
         if ($this->key !== null) {
+            $this->database ??= $this->selectedDatabase();
             $isNew = $this->insertKey();
             // The lookup takes one round trip instead of three, but would start a snapshot before the work does.
             $mustProbe = $isNew && $this->hasFlag('repeatable-read');
             if ($mustProbe ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
                 $isNew && ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
-                throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
+                throw new \RuntimeException("hookonce: the table $this->name cannot roll back; convert it to InnoDB");
             }
             if (!$isNew) {
                 $this->flag('duplicate');
@@ -305,6 +319,19 @@ final class Forward
         }
         ($this->query)($this->usesCursor ? self::FORBID_COMMIT : 'SAVEPOINT webhook');
         return $this->hasWork = true;
+    }
+
+    private function selectedDatabase(): ?string
+    {
+        return $this->isMysql ? ($this->query)('SELECT DATABASE()')[0][0] : null;
+    }
+
+    /** The work may have selected another database, and the code after it may rely on that. */
+    private function locateMarks(): void
+    {
+        if ($this->database !== null && $this->database !== $this->selectedDatabase()) {
+            $this->table = '`' . str_replace('`', '``', $this->database) . "`.$this->name";
+        }
     }
 
     /** A retry waits five seconds for the attempt that holds its mark. The work gets the application's timeout back. */
@@ -336,7 +363,7 @@ final class Forward
 
     private function idEndingIn(string $suffix): string
     {
-        return substr($this->key, 0, -strlen($suffix)) . $suffix;
+        return substr($this->key, 0, strlen($this->key) - strlen($suffix)) . $suffix;
     }
 
     /**
@@ -355,8 +382,10 @@ final class Forward
             }
             $this->commit($commit);
         } catch (\Throwable $error) {
-            self::attempt($rollBack);
-            $this->confirmationIfMarked() === [] && $this->unclaim();
+            $isRolledBack = self::attempt($rollBack);
+            $isMarked = $this->confirmationIfMarked() !== [];
+            $isMarked || $this->unclaim();
+            $this->reportFailure(isRolledBack: $isRolledBack && !$isMarked);
             throw $error;
         }
         return $this->key === null ? [] : $this->confirmation();
@@ -367,6 +396,7 @@ final class Forward
     {
         $error = null;
         try {
+            $this->locateMarks();
             $this->reportPermanentWrites();
             ($this->query)($this->usesCursor ? 'CLOSE hookonce' : 'RELEASE SAVEPOINT webhook');
         } catch (\Throwable $error) {
@@ -376,6 +406,7 @@ final class Forward
         if ($error !== null) {
             // Work that has committed early, as TRUNCATE does in MySQL, is now complete. The retry is a duplicate.
             $isFinished && self::attempt(fn () => ($this->query)('COMMIT'));
+            $isFinished && $this->flag('own-transaction');
             $reason = 'the transaction has ended early, or the work has caught a database error';
             throw new \RuntimeException("hookonce: $reason", 0, $error);
         }
@@ -411,13 +442,41 @@ final class Forward
     {
         $this->hasWork && self::attempt(fn () => $this->reportPermanentWrites());
         $this->hasWork = false;
-        self::attempt($rollBack);
+        $isRolledBack = self::attempt($rollBack);
         $this->unclaim();
+        $this->reportFailure($isRolledBack);
+    }
+
+    /** For a shutdown function that finds the work unfinished. */
+    public function noteExit(): void
+    {
+        self::hasCrashed() || $this->flag('exited');
+    }
+
+    /** Call it after the end of a failed attempt's transaction. The route gets no headers then, so it sends its own. */
+    public function reportFailure(bool $isRolledBack): void
+    {
+        if ($this->key === null || array_intersect($this->library, self::FAILURE_FLAGS) === []) {
+            return;
+        }
+        headers_sent() || header("Hookonce-Library: {$this->library()}");
+        if ($isRolledBack && $this->hasFlag('no-rollback') && !$this->isTrial) {
+            self::attempt(fn () => $this->recordIncompleteRollback());
+        }
+    }
+
+    /** The retry may take what has remained for the whole effect, so its confirmation must report this attempt. */
+    private function recordIncompleteRollback(): void
+    {
+        $this->locateMarks();
+        $this->insert($this->idEndingIn('-no-rollback'));
+        ($this->query)('SELECT 1 FROM DUAL WHERE @@autocommit = 0') === [] || ($this->query)('COMMIT');
     }
 
     /** After the transaction has ended under the work: whether by a commit, rather than by a rollback. */
     public function hasCommittedEarly(): bool
     {
+        $this->locateMarks();
         return $this->key !== null && !$this->usesCursor && $this->readMark()['isUnfinished'];
     }
 
@@ -433,10 +492,14 @@ final class Forward
             throw new \RuntimeException('hookonce: the mark is missing after the commit');
         }
         if ($mark['isUnfinished']) {
-            $delete = "DELETE FROM $this->table WHERE id";
+            $delete = "DELETE FROM $this->name WHERE id";
             throw new \RuntimeException("hookonce: an attempt has committed part of this event's work and has not "
                 . "finished. Check its rows. To run the work again: $delete LIKE '" . substr($this->key, 0, 53) . "%'. "
                 . "To accept the rows as they are: $delete = '{$this->idEndingIn('-unfinished')}'");
+        }
+        if ($mark['hasLeftWrites']) {
+            $this->flag('no-rollback');
+            $this->flag('incomplete-rollback');
         }
         return ['Hookonce-Applied' => $this->key, 'Hookonce-Library' => $this->library()];
     }
@@ -477,13 +540,14 @@ final class Forward
         return implode('; ', $this->library);
     }
 
-    /** @return array{exists: bool, isUnfinished: bool} */
+    /** @return array{exists: bool, isUnfinished: bool, hasLeftWrites: bool} */
     private function readMark(): array
     {
-        $ids = [$this->key, $this->idEndingIn('-unfinished'), $this->idEndingIn('-finished')];
+        $ids = array_map([$this, 'idEndingIn'], ['', '-unfinished', '-finished', '-no-rollback']);
         $rows = ($this->query)("SELECT id FROM $this->table WHERE id IN ('" . implode("', '", $ids) . "')");
-        [$exists, $hasBegun, $hasFinished] = array_map(fn (string $id): bool => in_array([$id], $rows, true), $ids);
-        return ['exists' => $exists, 'isUnfinished' => $hasBegun && !$hasFinished];
+        $isStored = fn (string $id): bool => in_array([$id], $rows, true);
+        [$exists, $hasBegun, $hasFinished, $hasLeftWrites] = array_map($isStored, $ids);
+        return ['exists' => $exists, 'isUnfinished' => $hasBegun && !$hasFinished, 'hasLeftWrites' => $hasLeftWrites];
     }
 
     private function reportPermanentWrites(): void
@@ -510,7 +574,7 @@ final class Forward
     /** A duplicate must ask too: in such a table, another attempt may be about to delete the mark. */
     private function marksArePermanent(): bool
     {
-        $name = trim($this->table, '`');
+        $name = trim($this->name, '`');
         return $this->isMysql && ($this->query)("SELECT 1
             FROM information_schema.tables JOIN information_schema.engines USING (engine)
             WHERE table_schema = DATABASE() AND table_name = '$name' AND transactions = 'NO'") !== [];

@@ -12,6 +12,9 @@ final class Guard
 {
     /** Supplies the empty result of a statement that intercept() has taken. */
     public const NO_ROWS = 'SELECT 1 LIMIT 0';
+    private const CAUGHT_ERROR = 'the work has caught a database error';
+    /** A statement's error codes before its execution, after a success, and for a method that the driver lacks. */
+    private const NO_FAILURE = [null, '00000', 'IM001'];
     private const COMMENTS = '(?:\s|/\*.*?\*/|--[^\n]*)*+';
     /** A statement that is wholly BEGIN, COMMIT or ROLLBACK. The groups are its verb and its options. */
     private const CONTROL = '~^' . self::COMMENTS . '(BEGIN|START(?=\s+TRANSACTION)|COMMIT|END|ROLLBACK|ABORT)\b'
@@ -29,6 +32,9 @@ final class Guard
     private bool $hasCommittedEarly = false;
     private Forward $forward;
     private ?\Closure $depth = null;
+    private ?\Closure $onError = null;
+    /** @var \WeakMap<\PDOStatement, bool> whether the work's last execution of each statement has succeeded */
+    private \WeakMap $results;
     /** Whether calls outside the work are refused: what has outlived failed work would write without its mark. */
     private bool $isRevoked = false;
     /** @var ?\WeakMap<\PDO, \WeakReference<self>> */
@@ -37,6 +43,7 @@ final class Guard
     /** @param bool $isLenient for an unchanged script, whose stray BEGIN or ROLLBACK does what it does in autocommit */
     public function __construct(private \PDO $pdo, private bool $isLenient = false)
     {
+        $this->results = new \WeakMap();
     }
 
     /** For a connection's next transaction. A statement that earlier work has kept still reports to this guard. */
@@ -53,9 +60,15 @@ final class Guard
     /**
      * @param ?\Closure(): int $depth returns how many transactions the work has open in its framework
      * @param bool $revokes for a handle that only the work gets, as opposed to the application's connection
+     * @param ?\Closure(list<mixed>): void $onError gets the errorInfo of a call that fails the attempt
      */
-    public function start(Forward $forward, ?\Closure $depth = null, bool $revokes = false): void
-    {
+    public function start(
+        Forward $forward,
+        ?\Closure $depth = null,
+        bool $revokes = false,
+        ?\Closure $onError = null,
+    ): void {
+        [$this->onError, $this->results] = [$onError, new \WeakMap()];
         [$this->forward, $this->depth, $this->isActive, $this->isRevoked] = [$forward, $depth, true, $revokes];
         [$this->failure, $this->isNested, $this->hasCommittedEarly] = [null, false, false];
     }
@@ -63,6 +76,7 @@ final class Guard
     /** Returns why the work that has returned must roll back, or null. */
     public function fault(): ?string
     {
+        $this->inspectResults();
         $isOpen = $this->isNested || $this->depth() !== 0;
         return $this->failure ?? ($isOpen ? "the work has left a transaction open, or ended the library's" : null);
     }
@@ -84,7 +98,24 @@ final class Guard
             }
             throw $error;
         } finally {
+            $statement = $result instanceof \PDOStatement ? $result : $caller;
+            $statement instanceof \PDOStatement && $this->results[$statement] = $result !== false;
             $caller && $result === false && $this->noteError($caller->errorInfo());
+        }
+    }
+
+    /** An unbuffered result, and any result of SQLite, can still fail while its rows are fetched. */
+    public function inspect(\PDOStatement $statement): void
+    {
+        if (($this->results[$statement] ?? false) && !in_array($statement->errorCode(), self::NO_FAILURE, true)) {
+            self::isDuplicateKey($statement->errorInfo()) || $this->fail(self::CAUGHT_ERROR);
+        }
+    }
+
+    private function inspectResults(): void
+    {
+        foreach ($this->results as $statement => $hasSucceeded) {
+            $this->inspect($statement);
         }
     }
 
@@ -162,7 +193,8 @@ final class Guard
         if (self::isDuplicateKey($errorInfo)) {
             $this->mayHaveEnded = true;
         } else {
-            $this->fail('the work has caught a database error');
+            $this->fail(self::CAUGHT_ERROR);
+            $this->onError?->__invoke($errorInfo);
         }
     }
 
@@ -172,6 +204,7 @@ final class Guard
      */
     private function check(): void
     {
+        $this->inspectResults();
         if ($this->failure !== null) {
             $this->refuse("no statement can run, because $this->failure");
         }
@@ -203,6 +236,7 @@ final class Guard
 
     public function refuseToEnd(): void
     {
+        $this->forward->flag('own-transaction');
         $this->refuse('the work must not end the transaction: return to commit, throw to roll back');
     }
 

@@ -19,10 +19,17 @@ final class MysqliAdapter implements Adapter
     private const OUT_OF_SYNC = 2014;
     private const COUNT_BEGINS = "SHOW SESSION STATUS LIKE 'Com_begin'";
 
+    /** @var list<self> the adapters that must stay until the end of the request */
+    private static array $blocked = [];
     private MysqliGuard $guard;
     /** The name of the transaction, as SQL. It must be unique on the server. */
     private string $xid;
     private bool $hasEnded = false;
+    /**
+     * Closing a persistent connection returns it to PHP's pool, with its transaction and its locks. Only a statement
+     * that was prepared earlier can still reach the server then.
+     */
+    private \mysqli_stmt|false $kill = false;
 
     public function __construct(private \mysqli $db)
     {
@@ -39,6 +46,7 @@ final class MysqliAdapter implements Adapter
             $isOpen = in_array($error->getCode(), self::IN_TRANSACTION, true);
             throw $isOpen ? new \LogicException(self::ALREADY_OPEN, 0, $error) : $error;
         }
+        $this->kill = self::inMode(MYSQLI_REPORT_OFF, fn () => mysqli_prepare($this->db, 'KILL CONNECTION_ID()'));
         return $this->guard;
     }
 
@@ -49,11 +57,15 @@ final class MysqliAdapter implements Adapter
         $this->guard->start();
         try {
             $result = $work($this->db);
+            $this->isOpen() || throw new \LogicException('hookonce: the work must not close its connection; '
+                . 'call mysqli_close() after once()');
             mysqli_errno($this->db) === 0 && $this->skipResults(); // It would report the last error again.
         } finally {
             $this->guard->stop();
+            $this->guard->hasRefusedToEnd && $forward->flag('own-transaction');
         }
         if ($this->guard->fault() === null && $this->query(self::COUNT_BEGINS) !== $begins) {
+            $forward->flag('own-transaction');
             throw new \LogicException('hookonce: ' . MysqliGuard::OWN_TRANSACTION);
         }
         return $result;
@@ -73,16 +85,42 @@ final class MysqliAdapter implements Adapter
             return;
         }
         $this->hasEnded = true;
+        if (!$this->isOpen()) {
+            $this->killConnection();
+            return;
+        }
         self::inMode(MYSQLI_REPORT_OFF, fn () => $this->skipResults());
         try {
             $this->query("XA END $this->xid");
         } catch (\mysqli_sql_exception $error) { // It fails after a deadlock, but XA ROLLBACK is still needed.
             if ($error->getCode() === self::OUT_OF_SYNC) {
                 mysqli_close($this->db); // The application's later writes would join a transaction that never commits.
+                self::$blocked[] = $this;
                 throw $error;
             }
         }
         $this->query("XA ROLLBACK $this->xid");
+    }
+
+    /** A result that the application still holds blocks even the KILL. PHP frees global variables before this runs. */
+    public function __destruct()
+    {
+        in_array($this, self::$blocked, true) && $this->killConnection();
+    }
+
+    private function isOpen(): bool
+    {
+        try {
+            return mysqli_errno($this->db) >= 0;
+        } catch (\Error) {
+            return false;
+        }
+    }
+
+    /** The statement always fails: it kills itself, or the connection has really been closed. */
+    private function killConnection(): void
+    {
+        $this->kill && self::inMode(MYSQLI_REPORT_OFF, fn () => mysqli_stmt_execute($this->kill));
     }
 
     /** CALL and multi_query() leave results that block the connection, and that may hold an error. */

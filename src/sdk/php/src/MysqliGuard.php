@@ -17,23 +17,33 @@ final class MysqliGuard
         . 'return to commit, throw to roll back, and use a savepoint to undo a part';
     /** The work may ignore a duplicate key. Number 0 is a report of MYSQLI_REPORT_INDEX. */
     private const HARMLESS = [1062, 0];
-    /** The groups are the SQLSTATE, the error's number and its text. With html_errors, a link may precede them. */
-    private const WARNING = '~^mysqli[\w:]*\(.*?: \((\w{5})/(\d+)\): (.*)~s';
+    /**
+     * The groups are the SQLSTATE, the error's number and its text. With html_errors, a link may precede them.
+     * A warning begins with the name of the running function, which during foreach is the application's own.
+     */
+    private const WARNING = '~^.*?\(.*?: \((\w{5})/(\d+)\): (.*)~s';
 
     /** True while the work runs. */
     public bool $isActive = false;
+    /** Whether the server has refused to let the work end the transaction. */
+    public bool $hasRefusedToEnd = false;
     /** Why the attempt must roll back. */
     private ?string $failure = null;
     /** The application's report mode; null unless this class has replaced it. */
     private ?int $mode = null;
     /** @var ?callable the application's error handler */
     private $handler = null;
+    /** The levels for which that handler is registered. */
+    private int $levels = 0;
 
     public function start(): void
     {
         $this->mode = (new \mysqli_driver())->report_mode;
         mysqli_report($this->warningMode());
-        $this->handler = set_error_handler($this);
+        $this->handler = set_error_handler(null);
+        restore_error_handler();
+        $this->levels = $this->handler === null ? 0 : ErrorMask::ofCurrentHandler();
+        set_error_handler($this);
         $this->isActive = true;
     }
 
@@ -76,18 +86,19 @@ final class MysqliGuard
                 throw $error;
             }
         }
-        return $this->handler !== null && ($this->handler)($level, $message, $file, $line) !== false;
+        return ($this->levels & $level) !== 0 && ($this->handler)($level, $message, $file, $line) !== false;
     }
 
     /** Throws in every report mode, because whatever the work did next would be rolled back, or repeated by the retry. */
     private function fail(\mysqli_sql_exception $error): void
     {
         if ($error->getCode() === self::REFUSED_IN_XA && $this->failure === null) {
-            $this->failure = self::OWN_TRANSACTION;
-            throw new \LogicException("hookonce: $this->failure", 0, $error);
+            [$this->failure, $this->hasRefusedToEnd] = [self::OWN_TRANSACTION, true];
+            throw new \LogicException("hookonce: $this->failure"); // A log would begin with a previous exception.
         }
         $this->failure ??= "the work has caught a database error: {$error->getMessage()}";
-        throw $error;
+        $isLost = in_array($error->getCode(), ConnectionLost::MYSQL_ERRORS, true);
+        throw $isLost ? new ConnectionLost($error->getMessage(), 0, $error) : $error;
     }
 
     private function warningMode(): int

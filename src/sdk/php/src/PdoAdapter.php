@@ -29,8 +29,20 @@ final class PdoAdapter implements Adapter
 
     public function perform(Forward $forward, callable $work): mixed
     {
-        $this->guard->start($forward, revokes: true);
+        $this->guard->start($forward, revokes: true, onError: fn (array $error) => $this->stopIfLost($error));
         return $work(new Transaction($this->pdo, $this->guard));
+    }
+
+    /** @param list<mixed> $errorInfo */
+    private function stopIfLost(array $errorInfo): void
+    {
+        [$state, $code, $text] = $errorInfo + [null, null, null];
+        $isLost = match ($this->guard->driver()) {
+            'mysql' => in_array($code, ConnectionLost::MYSQL_ERRORS, true),
+            'pgsql' => preg_match('/^(08|57P0|HY000)/', $state ?? '') === 1, // HY000: the server has sent no SQLSTATE.
+            default => false,
+        };
+        $isLost && throw new ConnectionLost((string) $text);
     }
 
     public function commit(): void

@@ -11,6 +11,11 @@ final class Statement extends \PDOStatement
     {
     }
 
+    public function __destruct()
+    {
+        isset($this->guard) && $this->guard->inspect($this); // PDO does not construct a statement that has failed.
+    }
+
     public function execute(?array $params = null): bool
     {
         return $this->guard->intercept($this->queryString)

@@ -269,8 +269,8 @@ class _Transaction(Transaction):
                 self.connection.exec_driver_sql("BEGIN IMMEDIATE")
             return
         try:
-            self.connection.exec_driver_sql("SAVEPOINT hookonce_probe")
-            self.connection.exec_driver_sql("RELEASE SAVEPOINT hookonce_probe")
+            self.connection.exec_driver_sql("SAVEPOINT hookonce_probe", execution_options=_OWN)
+            self.connection.exec_driver_sql("RELEASE SAVEPOINT hookonce_probe", execution_options=_OWN)
         except DBAPIError as error:
             if error.connection_invalidated:
                 raise

@@ -26,11 +26,12 @@ INSERT_MARK_IN_POSTGRESQL = """INSERT INTO webhook_marks (id, created_at) SELECT
     RETURNING set_config('lock_timeout', current_setting('hookonce.timeout'), true)"""
 LIMIT_WAIT = "SET @hookonce_timeout = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 5"
 RESTORE_WAIT = "SET innodb_lock_wait_timeout = @hookonce_timeout"
-SELECT_MARKS = "SELECT id FROM webhook_marks WHERE id IN (:key, :unfinished, :finished)"
+SELECT_MARKS = "SELECT id FROM webhook_marks WHERE id IN (:key, :unfinished, :finished, :no_rollback)"
 DELETE_MARK = "DELETE FROM webhook_marks WHERE id = :key"
 INSERT_UNFINISHED = "INSERT INTO webhook_marks (id, created_at) VALUES (:unfinished, CURRENT_TIMESTAMP)"
 DELETE_UNFINISHED = "DELETE FROM webhook_marks WHERE id = :unfinished"
 INSERT_FINISHED = "INSERT INTO webhook_marks (id, created_at) SELECT :finished, created_at FROM webhook_marks WHERE id = :unfinished"
+INSERT_NO_ROLLBACK = "INSERT INTO webhook_marks (id, created_at) VALUES (:no_rollback, CURRENT_TIMESTAMP)"
 # PostgreSQL evaluates a held cursor at the commit, and this one raises an error.
 FORBID_COMMIT = "DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')"
 # The driver's own COMMIT then ends the transaction in which the mark is read back.
@@ -81,7 +82,7 @@ def only_call(forward: Forward) -> Iterator[Forward]:
 
 
 def mark_ids(key: str) -> dict[str, str]:
-    return {"key": key, "unfinished": key[:53] + "-unfinished", "finished": key[:55] + "-finished"}
+    return {"key": key, "unfinished": key[:53] + "-unfinished", "finished": key[:55] + "-finished", "no_rollback": key[:52] + "-no-rollback"}
 
 
 def is_marked(key: str, stored: Collection[str]) -> bool:
@@ -208,9 +209,19 @@ class Transaction(ABC):
                     self.forward.is_settled = True
         except _RollBack:
             pass
+        except Exception:
+            await self._record_incomplete_rollback()
+            raise
         self.forward.is_settled = True
         if self._committed_early:
             raise NotApplied("the work has committed the transaction itself, for example with TRUNCATE")
+
+    async def _record_incomplete_rollback(self) -> None:
+        """The retry may take what has remained for the whole effect, so its confirmation must report this attempt."""
+        if "no-rollback" in self.forward.flags and self.forward.key is not None and not self.forward.is_trial:
+            with contextlib.suppress(Exception):  # an earlier attempt may have stored the row, and the work's error matters more
+                async with self.atomic():
+                    await self.execute(INSERT_NO_ROLLBACK)
 
     async def confirm(self) -> dict[str, str]:
         """Reads the mark back, because PostgreSQL turns the COMMIT of a failed transaction into a rollback."""
@@ -224,6 +235,9 @@ class Transaction(ABC):
             raise self._conflict or NotApplied("the mark was not committed")
         if self.guard.failure:  # a branch that the work has left behind has lost a statement
             self.forward.flag("failed-after-commit")
+        if self.ids["no_rollback"] in stored:
+            self.forward.flag("no-rollback")
+            self.forward.flag("incomplete-rollback")
         return self.forward.response_headers("Hookonce-Applied", self.forward.key)
 
     async def _claim(self) -> None:
@@ -251,7 +265,14 @@ class Transaction(ABC):
         """The cursor and the savepoint disappear with the transaction, and so reveal work that has ended it."""
         if not self._shares_round_trips:
             await self.execute(FORBID_COMMIT if self.is_postgresql else "SAVEPOINT hookonce")
-        await self._guarded_work()
+        database = await self._selected_database()
+        try:
+            await self._guarded_work()
+        except Exception:
+            with contextlib.suppress(Exception):  # the connection may be lost
+                await self._after_failed_work(database)
+            raise
+        await self._select_again(database)
         try:
             await self.execute("CLOSE hookonce" if self.is_postgresql else "RELEASE SAVEPOINT hookonce")
         except Exception as error:
@@ -262,10 +283,26 @@ class Transaction(ABC):
             self._committed_early = True
             return
         await self._finish()
+        await self._report_no_rollback()
+        self.guard.check()
+
+    async def _after_failed_work(self, database: str | None) -> None:
+        if self.is_mysql and not self.guard.has_running_branch():  # such a branch may be using the connection
+            await self._select_again(database)
+            await self._report_no_rollback()
+
+    async def _selected_database(self) -> str | None:
+        return str((await self.execute("SELECT DATABASE()"))[0][0]) if self.is_mysql and self.forward.key is not None else None
+
+    async def _select_again(self, database: str | None) -> None:
+        """Returns to the database of the marks, if the work has selected another. The connection's next user expects that one too."""
+        if database is not None and database != await self._selected_database():
+            await self.execute("USE `" + database.replace("`", "``") + "`")
+
+    async def _report_no_rollback(self) -> None:
         if await self._cannot_roll_back():
             self.forward.flag("no-rollback")
             log.warning("hookonce: no-rollback: the work wrote to a table that cannot roll back; convert it to InnoDB")
-        self.guard.check()
 
     async def _guarded_work(self) -> None:
         token = _working.set(self)

@@ -382,12 +382,11 @@ final class ApplyOnceTransaction
     /** A middleware's route that calls exit or die() has succeeded only if it has set a 2xx status. */
     private function afterExit(): void
     {
-        $fatal = (error_get_last()['type'] ?? 0) & (E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR);
         ApplyOnceForward::adoptStatusHeader();
         $isSuccess = intdiv((int) http_response_code(), 100) === 2;
         [$headers, $isApplied] = [[], false];
         try {
-            if ($isSuccess && !$fatal && $this->isMiddleware) {
+            if ($isSuccess && !ApplyOnceForward::hasCrashed() && $this->isMiddleware) {
                 [$headers, $isApplied] = [$this->commit(), true];
             }
         } catch (ApplyOnceException $error) {
@@ -396,6 +395,7 @@ final class ApplyOnceTransaction
             report($error);
         }
         $this->isOpen && error_log('hookonce: rolled back, because the script ended inside the transaction');
+        $this->forward->noteExit();
         $this->rollBack();
         if ($isSuccess && !headers_sent()) {
             array_walk($headers, fn (string $value, string $name) => header("$name: $value"));

@@ -64,9 +64,14 @@ module Hookonce
                          "FROM #{@table} WHERE id = '#{unfinished(key)}'", 'Hookonce') == 1
     end
 
-    # Returns why the key must not be confirmed, or nil. The transaction keeps a proxy from asking a read replica.
-    def fault(key)
-      ids = @connection.transaction { existing(key, unfinished(key), finished(key)) }
+    # Records that a failed attempt has written to a table that cannot roll back.
+    def record_incomplete_rollback(key) = insert_row(no_rollback(key))
+
+    # Returns why the key must not be confirmed, or nil, and yields each flag that its confirmation needs.
+    # The transaction keeps a proxy from asking a read replica.
+    def fault(key, &report)
+      ids = @connection.transaction { existing(key, unfinished(key), finished(key), no_rollback(key)) }
+      %w[no-rollback incomplete-rollback].each(&report) if ids.include?(no_rollback(key))
       return 'the mark was not committed' unless ids.include?(key)
       return if ids.include?(finished(key)) || !ids.include?(unfinished(key))
 
@@ -95,6 +100,14 @@ module Hookonce
       SQL
     end
 
+    # The database that MySQL's connection has selected; nil for the other kinds.
+    def database = (rows('SELECT DATABASE()').dig(0, 0) if mysql?)
+
+    # Returns to that database, if the work has selected another. The connection's next user expects it too.
+    def select_again(name)
+      run("USE #{@connection.quote_column_name(name)}") if name && name != database
+    end
+
     # The values of MySQL's variables that decide the isolation level.
     def settings
       rows("SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format', " \
@@ -114,6 +127,8 @@ module Hookonce
     def unfinished(key) = "#{key[0, 53]}-unfinished"
 
     def finished(key) = "#{key[0, 55]}-finished"
+
+    def no_rollback(key) = "#{key[0, 52]}-no-rollback"
 
     def existing(*ids) = rows("SELECT id FROM #{@table} WHERE id IN (#{ids.map { @connection.quote(_1) }.join(', ')})").flatten
 

@@ -31,7 +31,7 @@ module Hookonce
       refuse_unsafe_connection
       BusyWait.in_ruby(@connection) { apply(&work) }
     ensure
-      @work&.close
+      @work&.close(committed: committed?)
     end
 
     private
@@ -126,7 +126,7 @@ module Hookonce
     # A callback may have returned the connection to the pool.
     def read_back
       @forward.committed!
-      fault = @pool.with_connection { |connection| Marks.new(connection, @table).fault(@key) }
+      fault = @pool.with_connection { |connection| Marks.new(connection, @table).fault(@key) { |flag| report(flag) } }
       raise NotApplied, fault if fault
     end
 

@@ -19,16 +19,20 @@ module Hookonce
     # Yields the handle. Returns whether the block has returned true, and raises if its changes cannot be committed.
     def run
       @marks.start_work(@key)
+      @database = @marks.database if @key
       return false unless @guard.watch { @nesting.around { to_the_end { yield @handle } } }
 
       @guard.doom('the work has made a second call, which cannot be applied') if @forward&.reported?('second-call')
       @guard.check
       finish
-      true
+      is_finished = true
+    ensure
+      after_failure unless is_finished
     end
 
     # Call it after the transaction and its callbacks.
-    def close
+    def close(committed:)
+      record_incomplete_rollback if !committed && @forward&.reported?('no-rollback') && !@forward.trial?
       @handle.revoke
       @connection.close if @nesting.released?
     end
@@ -46,7 +50,22 @@ module Hookonce
       raise NotApplied, 'the work was left with return, break, throw or ActiveRecord::Rollback' unless ended
     end
 
+    def after_failure
+      @marks.select_again(@database)
+      report_irreversible
+    rescue StandardError
+      nil # The connection may be lost, and the work's error matters more.
+    end
+
+    # The retry may take what has remained for the whole effect, so its confirmation must report this attempt.
+    def record_incomplete_rollback
+      @marks.record_incomplete_rollback(@key)
+    rescue ActiveRecord::ActiveRecordError
+      nil # The work's error matters more.
+    end
+
     def finish
+      @marks.select_again(@database)
       report_irreversible
       @marks.end_work(@key)
     rescue ActiveRecord::StatementInvalid => e
@@ -66,7 +85,7 @@ module Hookonce
     end
 
     def report_irreversible
-      return unless @marks.irreversible?
+      return if @forward&.reported?('no-rollback') || !@marks.irreversible?
 
       @forward&.report('no-rollback')
       Log.write(:warn, 'no-rollback: the work wrote to a table that cannot roll back; use InnoDB')
