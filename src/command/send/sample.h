@@ -40,6 +40,9 @@ const struct sample *sample_at(const char *provider, size_t n);
 /* Returns whether the type has a sample of its own. A * also matches types that do not exist. */
 bool sample_exists(const char *provider, const char *type) MUST_CHECK;
 
+/* Returns whether a request can name this type, which it cannot if the provider's is fixed. */
+bool sample_can_name_type(const struct scheme *scheme, const char *type) MUST_CHECK;
+
 /* Appends a time, given in seconds, in the format in which the provider signs it. */
 void sample_timestamp(const char *provider, int64_t time, struct buf *out);
 
@@ -66,6 +69,7 @@ struct json_object *sample_wrap(const struct scheme *scheme, struct json_object 
 
 struct sample_event {
     const char *provider, *type, *id;
+    const char *like; /* the type whose body it takes, with all values; NULL: its own */
     const struct scheme *scheme;
     int64_t time;
     const char *time_place; /* keeps its time even if it is a part of the id; may be NULL */
