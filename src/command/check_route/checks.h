@@ -6,7 +6,7 @@
 #include "counter.h"
 #include "route.h"
 
-#define CHECKS_COUNT 9
+#define CHECKS_COUNT 10
 
 /* Prints a line for each check, then any warnings and the verdict. counter: NULL if effects are not
  * counted. ST_REFUSED: a check failed, or could not be completed. */

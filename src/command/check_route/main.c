@@ -65,10 +65,10 @@ const struct cmd cmd_check_route = {
     .name = "check-route",
     .args = "[PROVIDER TYPE]",
     .summary = "test how an application's route handles keys and retries",
-    .text = "Tries a bad signature, a forged key, a forced rollback, the event, its duplicate, a\n"
-            "concurrent pair, two events at once, two customers at once and a burst. The route\n"
-            "really runs, so use a development server. Only --count shows whether the effect is\n"
-            "protected. Exits with 0 if all checks hold.",
+    .text = "Tries a bad signature, a forged key, a forced rollback, an ignored type, the event,\n"
+            "its duplicate, a concurrent pair, two events at once, two customers at once and a\n"
+            "burst. The route really runs, so use a development server. Only --count shows\n"
+            "whether the effect is protected. Exits with 0 if all checks hold.",
     .options = options,
     .needs = CMD_CONFIG | CMD_YES,
     .check = check_route_check,

@@ -8,6 +8,8 @@
 #include "http/web_multi.h"
 #include "outbox/sdk_report.h"
 
+#define ROUTE_IGNORED_TYPE "hookonce_ignored" /* no provider has it, so no route handles it */
+
 struct route_options {
     struct stored_options stored; /* without event_id, only its url and endpoint apply */
     const char *provider, *type, *secret;
@@ -30,6 +32,7 @@ struct route {
     struct web_multi *web;
     int64_t started; /* the samples' time */
     bool has_forward;
+    bool filters_types; /* the forward would not send ROUTE_IGNORED_TYPE */
     enum route_overlap overlap;
     int concurrency;     /* how many forwards the dispatcher would send at once, at most */
     const char *related; /* the places of its events' keys; borrowed; may be NULL */
@@ -42,6 +45,7 @@ struct route {
 enum route_request {
     REQUEST_ORDINARY,
     REQUEST_ROLLBACK,
+    REQUEST_IGNORED_TYPE,  /* a sample of ROUTE_IGNORED_TYPE with its own id and key; rolled back */
     REQUEST_BAD_SIGNATURE, /* the provider's; the key's is valid */
     REQUEST_FORGED_KEY,   /* asks for a rollback, so that a library that accepts it keeps nothing */
     REQUEST_UNSIGNED_KEY, /* does not, because a library may have rejected only that */
@@ -58,6 +62,9 @@ struct reply {
 
 enum status route_open(struct command *c, const struct route_options *options, struct route *route);
 void route_release(struct route *route);
+
+/* Returns whether REQUEST_IGNORED_TYPE can be sent. */
+bool route_has_ignored_type(const struct route *route) MUST_CHECK;
 
 /* Sends count copies of the current event at once, with the current key. ST_REFUSED: one got no
  * response, or hookonce itself responded. */

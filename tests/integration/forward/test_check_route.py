@@ -11,11 +11,11 @@ import urllib.parse
 
 import every_sender
 import hook
-from forward_case import Forward, event
+from forward_case import STRIPE, Forward, event
 from marking_route import Route
 from receiver import KEY
 
-CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair", "two events", "two customers", "burst"]
+CHECKS = ["bad signature", "forged key", "forced rollback", "ignored type", "the event", "its duplicate", "concurrent pair", "two events", "two customers", "burst"]
 EFFECTS = 24  # of a whole check
 LINE = "    concurrency = unrelated"
 SAMPLE = "stripe", "checkout.session.completed"
@@ -232,7 +232,7 @@ class Failures(CheckRoute):
 
             def confirm(self, key):
                 return 200, {"Hookonce-Applied": key}, b""
-        for route, remedy, failing in (Plain, "call once", CHECKS[1:4]), (Released, "upgrade", CHECKS[1:3]):
+        for route, remedy, failing in (Plain, "call once", [*CHECKS[1:3], "the event"]), (Released, "upgrade", CHECKS[1:3]):
             problems = self.check(route)
             self.assertEqual([name for name, line in problems.items() if line.startswith("FAILED") and remedy in line], failing)
 
@@ -241,6 +241,47 @@ class Failures(CheckRoute):
             def transaction(self, request, key):
                 return 500, {}, b"no such table \x1b[2J%s\nok       the event"
         self.assertRegex(self.check(Broken)["the event"], r"^FAILED .*500: no such table \[2J%s ok the event\).*--event")
+
+
+@hook.slow
+class IgnoredType(CheckRoute):
+    def route_that_ignores(self, response):
+        class Ignores(Route):
+            def transaction(self, request, key):
+                return super().transaction(request, key) if json.loads(request.body)["type"] == SAMPLE[1] else response
+        return Ignores
+
+    def test_a_route_must_confirm_what_it_ignores(self):
+        exited = {"Hookonce-Library": Route.library + "; exited"}
+        for response, remedy in ((200, "do not exit or return before once"), (500, "return normally"), ((500, exited, b""), "the work called exit"),
+                                 ((400, exited, b""), "the work called exit")):
+            self.assertFailsOnly(self.route_that_ignores(response), "ignored type", remedy)
+
+    def test_a_rejection_only_warns(self):
+        (name, line), = self.check(self.route_that_ignores(400)).items()
+        self.assertRegex(name + " " + line, "^ignored type warning .*HTTP 400")
+
+    def test_a_forward_that_would_not_send_it_only_warns(self):
+        self.write_conf("%sforward = %s\n[sink billing]\nevent_type = %s\n" % (STRIPE, self.app.url, SAMPLE[1]))
+        (name, line), = self.check(self.route_that_ignores(200)).items()
+        self.assertRegex(name + " " + line, "^ignored type warning .*before once")
+
+    def test_it_has_the_samples_data_and_its_own_id_and_key(self):
+        self.check(Route)
+        (ignored,) = (request for request in self.app.requests if b"hookonce_ignored" in request.body)
+        body, others = json.loads(ignored.body), [request for request in self.app.requests if request is not ignored]
+        self.assertEqual((body["type"], body["data"]["object"]["amount_total"], ignored.headers["Hookonce-Trial"]), ("hookonce_ignored", 2000, "rollback"))
+        self.assertNotIn(body["id"], [json.loads(request.body)["id"] for request in others])
+        self.assertNotIn(ignored.headers["Hookonce-Key"], [request.headers["Hookonce-Key"] for request in others])
+
+    def test_types_in_a_header_in_a_form_and_nowhere(self):
+        self.app.answer = lambda request: (200, {"Hookonce-Trial": "rolled-back"}, b"")
+        for provider, kind, count in ("github", "push", 1), ("payfast", "COMPLETE", 1), ("telegram", "update", 0):
+            self.app.requests.clear()
+            run = self.command(provider, kind, "--secret", "secret", "--url", self.app.url, "--yes")
+            self.assertRegex(run.stdout, "%s +ignored type" % ("ok" if count else "skipped"), run)
+            named = [request for request in self.app.requests if b"=hookonce_ignored" in request.body or "hookonce_ignored" in request.headers.values()]
+            self.assertEqual(len(named), count, provider)
 
 
 @hook.slow
@@ -596,7 +637,7 @@ class Warnings(CheckRoute):
 class StoredEvents(CheckRoute):
     def check(self, *args):
         problems = super().check(*args)
-        for name in "two events", "two customers":
+        for name in "ignored type", "two events", "two customers":
             self.assertRegex(problems.pop(name), "^skipped")
         return problems
 
