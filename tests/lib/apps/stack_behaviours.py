@@ -95,7 +95,7 @@ AROUND = {
     "refused": ([A, sql("BEGIN"), B], [C, sql("COMMIT")], ""),
 }
 # These have tests of their own.
-OTHERS = "backlog", "second call", "failed callback", "hidden commit", "no secret"
+OTHERS = "backlog", "second call", "failed callback", "hidden commit", "no secret", "lost connection", "error between rows", "another database"
 
 
 def verbs(steps):
