@@ -26,6 +26,7 @@ class Database
 
     public function stream(string $sql): void
     {
+        ini_set('display_errors', '0'); // A printed warning would fail the work by itself.
         foreach ($this->db->query($sql, MYSQLI_USE_RESULT) as $row) {
             $this->rows[] = $row;
         }
