@@ -4,6 +4,7 @@
 --   delivered  A message has reached the sink.
 --   dead       Its delivery has become a dead letter. Both kinds describe the attempt, and the review that it has opened. A
 --              dispatcher's note on a forward has its endpoint, and what the response has shown about the route.
+--   failed     The delivery goes on, but the attempt has opened a review of the route. It has the same members.
 --   skipped    A message was skipped for the sink, or without one for all. If the note has no message, it is about a receipt.
 --   reopened   An operator has sent it again, which ends the earlier notes. If a forward has a new key, the note has replay.
 --   removed    erase or purge has removed an event's content. The member receipt has what is left of the row.
@@ -107,7 +108,7 @@ DELETE FROM hookonce_notes WHERE at < now() - interval '1 year'
 , current AS MATERIALIZED (
   SELECT n.*, o.id, o.published_at, o.published_at IS NOT NULL OR (n.sink = ANY (o.delivered_to || o.skipped_sinks)) IS TRUE AS is_finished
     FROM notes AS n LEFT JOIN outbox AS o ON n.message = :message_digest
-   WHERE n.message IS NOT NULL AND o.redacted IS NOT TRUE AND (n.at < o.replayed_at) IS NOT TRUE
+   WHERE n.message IS NOT NULL AND n.kind <> 'failed' AND o.redacted IS NOT TRUE AND (n.at < o.replayed_at) IS NOT TRUE
      AND (o.idempotency_key IS NULL AND n.at < o.created_at) IS NOT TRUE
      AND ($with_forwards OR n.endpoint IS NULL)
      AND NOT EXISTS (SELECT FROM notes AS later

@@ -16,7 +16,7 @@ MUTANTS = {
         ("a restore sends what was delivered or skipped", [("src/admin/kept_notes.c", "apply(db, notes, with_forwards));",
                                                             'apply(db, notes == NULL ? notes : "[]", with_forwards));')],
          ["deploy/test_restore_copies.py::Decisions::test_skips_resends_and_pauses"]),
-        ("a restore sends dead letters again", [("src/outbox/delivery_notes.c", "(review != NULL || attempt_is_delivered(a))", "attempt_is_delivered(a)")],
+        ("a restore sends dead letters again", [("src/outbox/delivery_notes.c", "review != NULL || attempt_is_delivered(a)", "attempt_is_delivered(a)")],
          ["deploy/test_restore_copies.py::Results::test_dead_letters_reviews_and_the_route"]),
         ("a site replays another's spool", [("src/spool/spool_replay.c", "!spool_site_owns(p->conf, record->site)", "false")],
          ["sites/test_pool.py::Directory::test_sites_with_the_same_spool_replay_only_their_own"]),

@@ -248,6 +248,18 @@ class Results(Site):
         self.resume()
         self.assertEqual((self.forwarded("marked"), self.open_reviews("message_undelivered")), (["bad_dumped", "bad_later"], []))
 
+    def test_a_review_that_a_failed_attempt_has_opened(self) -> None:
+        """Its event is retried after the restore."""
+        self.host.run("touch /var/api/broken")
+        self.assertTrue(self.deliver("evt_bad_flag_no-rollback"))
+        hook.wait_for(lambda: self.drain() or self.open_reviews("no_rollback"), 60, "the review")
+        self.drop()
+        self.restore()
+        self.assertEqual(len(self.open_reviews("no_rollback")), 1)
+        self.host.run("rm /var/api/broken")
+        self.resume()
+        self.assertIn("evt_bad_flag_no-rollback", self.forwarded())
+
     def test_a_last_attempt_without_a_result(self) -> None:
         """Its dispatcher was killed, so the route may have the event."""
         self.host.run("hookonce forward pause shop")

@@ -28,15 +28,16 @@ class Handler(http.server.SimpleHTTPRequestHandler):
         body, key = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.headers["Hookonce-Key"]
         name = body.get("id") or body["events"][0]["id"]
         if "bad" in name and self.path != "/mail" and os.path.exists("broken"):
-            return self.send_error(500)
-        has_marks = self.path == "/marked" and "plain" not in name
-        with lock, open(self.path.strip("/"), "a") as file:
-            if not has_marks or key not in marks:
-                print(name, file=file)
-            marks.add(key)
-        self.send_response(200)
-        if has_marks:
-            self.send_header("Hookonce-Applied", key)
+            self.send_response(500)
+        else:
+            has_marks = self.path == "/marked" and "plain" not in name
+            with lock, open(self.path.strip("/"), "a") as file:
+                if not has_marks or key not in marks:
+                    print(name, file=file)
+                marks.add(key)
+            self.send_response(200)
+            if has_marks:
+                self.send_header("Hookonce-Applied", key)
         if "flag_" in name:
             self.send_header("Hookonce-Library", "node/9.0.0; function; " + name.split("flag_")[1])
         self.end_headers()
