@@ -54,7 +54,7 @@ static const char *tenants_advice(const struct conf_sink *sink)
     if (sink->type != SINK_HTTP)
         return "A higher concurrency with order = all sends one event at a time for each tenant";
     if (conf_sink_related(sink) != NULL)
-        return "Without concurrency = 1, different tenants' events may overlap, and so may one tenant's unrelated events; order = all prevents the latter";
+        return "Without concurrency = 1, different tenants' events may overlap, and so may one tenant's unrelated events, unless the route confirms; order = all prevents the latter";
     return "Without concurrency = 1, each tenant gets one event at a time";
 }
 
@@ -65,7 +65,7 @@ static void note_one_turn_for_tenants(struct conf_reader *r, const struct conf_e
     for (int i = 0; e->has_tenants && i < e->forwards.count; i++) {
         const struct conf_sink *sink = e->forwards.sinks[i];
 
-        if (!sink->takes_turns || sink->shares_turns)
+        if (!sink->takes_turns || sink->concurrency > 1)
             continue;
         snprintf(note, sizeof(note),
                  "[%s %s] sends one event at a time for all tenants together, so one tenant's slow "

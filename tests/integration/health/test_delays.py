@@ -156,6 +156,20 @@ class Delays(Forward):
         self.assertIn("behind others that are failing", text)
         self.assertNotIn("concurrency", text)
 
+    def test_a_pause_of_retries_is_not_blamed_on_the_route_or_the_dispatcher(self):
+        """The route has just taken another event, and does so without a break."""
+        self.forward("concurrency = 1")
+        for name, customer in ("earlier", "cus_1"), ("recent", "cus_1"), ("bad", "cus_2"), ("held", "cus_2"):
+            self.deliver(event(name, data={"object": {"customer": customer}}))
+        simulated_time.age(self.db, HOUR)
+        self.db.sql("UPDATE hookonce_queue SET state = 'retrying', attempts = 3, last_error = 'timeout' WHERE message_id = 3;"
+                    "INSERT INTO hookonce_sinks (name, retries_yield_until) VALUES ('app', now() + interval '1 h')")
+        self.assertEqual(self.sent(), ["earlier", "recent"])
+        self.db.sql("UPDATE outbox SET published_at = published_at - interval '3 min' WHERE id = 1")
+        (count, text), = self.overdue()
+        self.assertEqual(count, 1)
+        self.assertIn("behind others that are failing", text)
+
     @hook.long
     def test_backfill_and_mass_retry_say_that_live_events_wait(self):
         def says(*command):

@@ -31,6 +31,14 @@ REST = """
 LONG_ATTEMPT = """
     INSERT INTO hookonce_queue (message_id, sink, state, keyed_by, related, attempts, lease_token, available_at, shared_since)
     VALUES (0, 'billing', 'sending', '', '{-1}', 1, 0, now() + interval '1 hour', now() - interval '1 minute')"""
+# Retries that have been due for longer than any other delivery has waited. They pause.
+PAUSED_RETRIES = """
+    INSERT INTO hookonce_queue (message_id, sink, state, keyed_by, related, attempts, last_error, available_at)
+    SELECT 2000000 + n, 'billing', 'retrying', '', ARRAY[n], 3, 'timeout', now() - interval '3 days' FROM generate_series(1, %d) AS n;
+    INSERT INTO hookonce_sinks (name, retries_yield_until) VALUES ('billing', now() + interval '1 hour')"""
+FIRST_RETRIES = """
+    UPDATE hookonce_queue SET state = 'retrying', attempts = 1, last_error = 'HTTP 500', holds_until = now() + interval '1 hour'
+     WHERE message_id <= 20"""
 PLANNED = re.compile(r"PLANNER STATISTICS\n(?:.*\n)*?.*STATEMENT:  (.*\n(?:\t.*\n)*)")
 
 
@@ -79,7 +87,28 @@ class Statements(Rounds):
     def test_a_claim_has_only_the_steps_that_its_sinks_need(self):
         whole = self.nodes_of_claim("concurrency = unrelated")
         self.assertLess(self.nodes_of_claim("once = on"), 0.75 * whole)
-        self.assertLess(self.nodes_of_claim("concurrency = 1"), 0.5 * whole)
+        self.assertLess(self.nodes_of_claim("concurrency = 1"), 0.75 * whole)
+        self.assertLess(self.nodes_of_claim("concurrency = 16"), 0.5 * whole)
+
+
+class DueRetries(Rounds):
+    """A claim reads about as many pages with 5,000 due retries as with 20."""
+
+    def assertFlat(self, *fill):
+        costs = []
+        for retries in 20, 5000:
+            self.db = hook.Database()
+            self.addCleanup(self.db.close)
+            runs = self.drain(["once = on"], 20, REAL % 20, PAUSED_RETRIES % retries, *fill)
+            costs.append([statistics.median(map(plans.buffers_of, runs[name])) for name in ("decide", "claim")])
+        print("pages of turns_decide and the claim with 20: %s; with 5,000: %s" % tuple(costs))
+        self.assertLess(sum(costs[1]), 1.5 * sum(costs[0]))
+
+    def test_of_an_untried_event(self):
+        self.assertFlat()
+
+    def test_of_a_first_retry(self):
+        self.assertFlat(FIRST_RETRIES)
 
 
 @hook.slow

@@ -1,4 +1,4 @@
-"""Guarantee 11: by default, a route that confirms gets strictly one event at a time, and so does one whose kind is not known."""
+"""Guarantee 11: by default, a route that confirms gets strictly one event of each tenant at a time, and so does one whose kind is not known."""
 import hook
 import postgres
 from ordered_events import OrderCase
@@ -116,6 +116,42 @@ class Kind(TurnsCase):
     def test_unrelated_needs_a_url(self):
         self.write_conf(hook.ENDPOINT, "forward = job", "[forward job]", "command = /bin/true", "concurrency = unrelated")
         self.assertIn("concurrency = unrelated needs a forward to a URL", self.hookonce("config", code=None).stderr)
+
+
+class Tenants(TurnsCase):
+    def overlapping(self, *lines, stored):
+        """Returns the attempts that run together, if two customers each of two tenants have events. stored: what is known of the route."""
+        self.forward_tenants(*lines)
+        self.db.sql("INSERT INTO hookonce_sinks (name, %s) VALUES ('billing', true)" % stored)
+        self.held = self.confirming = {"a1", "b1", "c1", "d1"}
+        self.arrive("a1", "b1", tenant="acme")
+        self.arrive("c1", "d1", tenant="zeta")
+        self.receive()
+        dispatcher = self.start("--drain")
+        hook.wait_for(lambda: len(self.sent()) == 2)
+        self.db.sql("UPDATE hookonce_queue SET shared_since = shared_since - interval '1 min'")
+        self.drain("--max-time", "1s")
+        running = self.leased()
+        self.finish(dispatcher)
+        return running
+
+    def test_a_route_that_confirms_gets_one_event_of_each(self):
+        self.assertEqual(self.overlapping(stored="confirmed"), ["a1", "c1"])
+
+    def test_once_on_needs_no_confirmation_first(self):
+        self.assertEqual(self.overlapping("once = on", stored="succeeded_plainly"), ["a1", "c1"])
+
+    def test_unrelated_lets_one_tenants_events_overlap(self):
+        self.forward_tenants("once = on", "concurrency = unrelated")
+        self.held = self.confirming = {"a1", "b1"}
+        self.arrive("a1", "b1", tenant="acme")
+        dispatcher = self.start("--drain")
+        hook.wait_for(lambda: self.leased() == ["a1", "b1"])
+        self.finish(dispatcher)
+
+    def test_config_shows_the_default(self):
+        self.forward_tenants()
+        self.assertIn("concurrency = auto\n", self.hookonce("config").stdout)
 
 
 class DefaultOrder(OrderCase):

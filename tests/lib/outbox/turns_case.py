@@ -1,5 +1,6 @@
 """Base class for tests of which forwards overlap at a route."""
 import json
+import os
 import threading
 
 import hook
@@ -25,6 +26,13 @@ class TurnsCase(Dispatch):
     def forward(self, *lines):
         self.write_conf(hook.ENDPOINT, "forward = " + self.route.url + "/hook", "timeout = 3m", *lines)
 
+    def forward_tenants(self, *lines, path="/hook"):
+        self.write_conf("[endpoint billing]", "path = %s/{tenant}" % hook.PATH, "provider = stripe", "secret = file:%s/{tenant}" % self.dir,
+                        "forward = " + self.route.url + path, "timeout = 3m", *lines)
+        for tenant in "acme", "zeta":
+            with open(os.open(self.dir + "/" + tenant, os.O_WRONLY | os.O_CREAT, 0o600), "w") as secret:
+                secret.write(hook.SECRET)
+
     def answer(self, request):
         name = name_of(request)
         if name in self.held:
@@ -37,17 +45,35 @@ class TurnsCase(Dispatch):
     def sent(self):
         return [name_of(request) for request in self.route.requests]
 
-    def arrive(self, *names):
+    def arrive(self, *names, tenant=None):
         """The customer x stands for no id."""
         for name in names:
             body = {} if name[0] == "x" else {"id": "sub_" + name, "customer": "cus_" + name[0]}
-            self.deliver(hook.event("evt_" + name, "customer.subscription.updated", body), "accepted")
+            event = hook.event("evt_" + name, "customer.subscription.updated", body)
+            if tenant:
+                self.assertAnswer(hook.cgi(self.env, hook.signed(event, path=hook.PATH + "/" + tenant), event), 200)
+            else:
+                self.deliver(event, "accepted")
 
     def receive(self, *names, apart=0):
         """The queue then shows the events as old, and as having arrived so many seconds apart."""
         self.arrive(*names)
         self.db.sql("UPDATE hookonce_queue SET (waiting_since, available_at) = (SELECT at, at FROM (SELECT now() - interval '1 h' + message_id * interval '%d s') AS t (at))"
                     " WHERE state = 'pending'" % apart)
+
+    def change(self, name, assignments):
+        self.db.sql("UPDATE hookonce_queue SET %s WHERE message_id = (SELECT id FROM outbox WHERE source_event_id = 'evt_%s')" % (assignments, name))
+
+    def has_failed(self, name, attempts, holds=False):
+        """As if it had, with its next attempt due. holds: it still holds its related events back, as before its first retry."""
+        self.change(name, "state = 'retrying', attempts = %d, last_error = 'HTTP 500', available_at = now(), holds_until = %s"
+                    % (attempts, "now() + interval '1 h'" if holds else "NULL"))
+
+    def pause_retries(self, destination="billing", seconds=3600):
+        """As after a retry that has failed slowly."""
+        for name in {"billing", destination}:
+            self.db.sql("INSERT INTO hookonce_sinks (name, retries_yield_until) VALUES ('%s', now() + interval '%d s')"
+                        " ON CONFLICT (name) DO UPDATE SET retries_yield_until = excluded.retries_yield_until" % (name, seconds))
 
     def leased(self):
         return sorted(name.removeprefix("evt_") for name, in self.db.sql("SELECT event_id FROM hookonce_forwards WHERE sending"))
