@@ -269,6 +269,14 @@ class Actions(Case):
         self.assertEqual(self.db.sql("SELECT event_id FROM hookonce_receipts WHERE state = 'resting'"), [("test_1",)])
 
 
+class Waiting(Case):
+    def test_the_page_says_why(self):
+        self.write_conf("page_operators = anna", hook.ENDPOINT, "forward = %s/app" % self.app.url, "once = on")
+        for name in "evt_1", "evt_2", "evt_3":
+            self.receive(name)
+        self.assertRegex(self.text("event?id=evt_3"), "2 events are ahead of it: the route confirms its events, and so gets one at a time.*check-route")
+
+
 class Blocked(Case):
     def test_both_events_name_the_other(self):
         self.receive("evt_1", "charge.paid", "cus_1", refused="/app")
