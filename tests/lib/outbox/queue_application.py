@@ -1,14 +1,15 @@
 """The applications of the queue's model test. Each is one destination, is driven by one thread, and reports what contradicts its models."""
 import collections
 import random
+import time
 
 import postgres
 from queue_model import Model
 from queue_schedule import REFUSED, Attempt, Run, Schedule
 
 # when: whether the work is committed "now", "late" (the transaction stays open), "later" (it has not even begun), or never.
-# status: None loses the connection. echo: "key", "wrong" or None.
-Response = collections.namedtuple("Response", "when status echo weight retry_after", defaults=(None, 0, 0))
+# status: None loses the connection. echo: "key", "wrong" or None. seconds: how long it takes.
+Response = collections.namedtuple("Response", "when status echo weight retry_after seconds", defaults=(None, 0, 0, 0))
 SUCCESS = Response("now", 200, "key", 30)
 ERRORS = (Response(None, 500, None, 10),
           Response(None, 404, None, 2),
@@ -47,7 +48,7 @@ class Plain:
 
     def __init__(self, history, sink, tenant, policy, delay=0):
         self.history, self.sink, self.tenant, self.name = history, sink, tenant, "/".join(filter(None, (sink, tenant)))
-        self.model, self.schedule, self.run = Model(policy), Schedule(history.max_attempts, delay, history.takes_turns), None
+        self.model, self.schedule, self.run = Model(policy, history.has_own_order), Schedule(history.max_attempts, delay, history.takes_turns), None
         self.applied, self.requests, self.unconfirmed = [], collections.Counter(), collections.Counter()
         self.outage, self.failures = None, {}  # by event: an iterator of the errors that it gets
         self.delayed_until, self.ever_named = {}, set()
@@ -75,9 +76,10 @@ class Plain:
         """Returns the response's headers."""
         now = self.history.clock.now()
         delayed = [other for other, until in self.delayed_until.items() if until > self.run.began]
-        self.report(self.model.faults_of_request(event, self.applied, (*self.history.racing, *delayed)))
+        self.report(self.model.faults_of_request(event, self.applied, (*self.history.racing, *delayed), self.history.dead_letters(self)))
         if self.unconfirmed[event] >= UNCONFIRMED_MAX:
             self.report(["%r is repeated after its last permitted unconfirmed success" % (event,)])
+        time.sleep(response.seconds)
         if response.when:
             self.work(event, key, response.when)
         result = "delivered" if self.confirms(event, response) else "unconfirmed" if response.status == 200 else "failed"

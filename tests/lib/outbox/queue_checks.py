@@ -1,10 +1,11 @@
 """A site of the queue's model test with its applications. It tells their models what happens, and checks every dispatcher's run."""
+import collections
 import contextlib
 import re
 
 import queue_site
 from queue_application import Plain
-from queue_schedule import DELIVERED, REFUSED, Attempt, lease_seconds
+from queue_schedule import DELIVERED, REFUSED, Attempt, lease_seconds, pause_after
 
 DEFAULT_MAX_ATTEMPTS = 100
 DRAIN_SECONDS = 20
@@ -20,10 +21,10 @@ class CheckedSite(queue_site.Site):
     connection reaches no application, so those attempts are taken from the dispatcher's log. The applications serve one
     request at a time, so simultaneous attempts are counted by their leases."""
 
-    def __init__(self, clock, seed, tenants, kinds, delays, unrouted, has_handler, max_attempts, takes_turns, shares_turns):
+    def __init__(self, clock, seed, tenants, kinds, delays, unrouted, has_handler, max_attempts, takes_turns, has_default, has_own_order):
         """kinds and delays: each forward's class of application, and its delay in seconds."""
         keys = {sink: ["once = on"] * kind.once + ["delay = %ds" % delays[sink]] * (delays[sink] > 0) for sink, kind in kinds.items()}
-        super().__init__(clock, tenants, keys, unrouted, has_handler, takes_turns, shares_turns, max_attempts)
+        super().__init__(clock, tenants, keys, unrouted, has_handler, takes_turns, has_default, has_own_order, max_attempts)
         self.seed, self.unrouted = seed, unrouted
         self.routes = [kind(self, sink, tenant, sink, delays[sink]) for sink, kind in kinds.items() for tenant in tenants]
         self.subscribers = [Plain(self, sink, "", "order") for sink in self.filters]
@@ -32,6 +33,8 @@ class CheckedSite(queue_site.Site):
         self.marking_sinks = set()
         self.hanging_sink = None  # its request gets no response until the interruption is over
         self.flaky, self.interruption, self.racing, self.leased_until = False, None, (), 0
+        self.pauses_until = collections.defaultdict(float)  # by application: its retries pause at least until then
+        self.may_pause_until = collections.defaultdict(float)  # by sink: and no longer than until then
 
     def disconnect(self):
         for app in self.apps.values():
@@ -89,6 +92,10 @@ class CheckedSite(queue_site.Site):
                               if event in app.model.arrivals and event not in app.model.discarded and app.schedule.states[event] != {DELIVERED}}
         return forwards
 
+    def dead_letters(self, app):
+        rows = self.db.sql("SELECT event_id FROM hookonce_forwards WHERE (sink, state) = ('%s', 'resting')" % app.sink) if self.has_own_order else ()
+        return {self.events[name] for name, in rows}
+
     def app_of(self, sink, event):
         return self.apps.get(sink) or self.apps[sink + "/" + event.tenant]
 
@@ -119,9 +126,27 @@ class CheckedSite(queue_site.Site):
         turn_is_taken = self.takes_turns and (app.run.began < self.leased_until or app.sink == self.hanging_sink)
         if not app.schedule.is_open(app.run) or turn_is_taken:
             return []
+        stuck = self.with_followers(app, [event for event in app.unfinished if self.may_be_stuck(app, event)])
         return [event for event in app.unfinished
                 if event in app.model.wanted and self.takes(app, event) and not app.is_busy_with(event)
-                and not any(app.model.precedes(earlier, event) for earlier in app.unfinished)]
+                and not any(app.model.blocks(earlier, event, state == "resting") for earlier, state in app.unfinished.items())
+                and event not in stuck]
+
+    def may_be_stuck(self, app, event):
+        """Whether it may keep its place in line although it is not sent: its retry pauses, or the application still works on it."""
+        pauses = app.run.began < self.may_pause_until[app.sink] and app.unfinished[event] in ("failing", "unknown")
+        return self.takes_turns and (pauses or app.is_busy_with(event))
+
+    def with_followers(self, app, events):
+        """Adds the unfinished events that may wait for these, or for one that does."""
+        found = set(events)
+        while more := {event for event in app.unfinished if app in self.routes and any(app.model.are_related(event, other) for other in found)} - found:
+            found |= more
+        return found
+
+    def goes_singly(self, app):
+        """Whether a route that takes turns always gets one event of a tenant at a time."""
+        return not self.has_default or app.once or not app.model.has_ids
 
     # Requests
 
@@ -131,14 +156,17 @@ class CheckedSite(queue_site.Site):
             self.route_messages()
         if app is not self.app_of(app.sink, event) or not self.takes(app, event) and event not in app.unfiltered:
             app.report(["%r is sent, although this destination does not take it" % (event,)])
-        if self.shares_turns and app in self.routes:
+        if self.takes_turns and app in self.routes:
             app.report(self.faults_of_shared_turn(app, event))
+            app.report(self.faults_beside_failures(app, event))
         elif self.takes_turns and self.db.count("hookonce_queue", "sink = '%s' AND %s" % (app.sink, HAS_TURN)) > 1:
             app.report(["%r is sent while another attempt has the turn" % (event,)])
         response = app.choose(event, self.flaky)
         self.note("    %s gets %r: commits %s, responds %s, echo %s%s" % (
             destination, event, response.when or "never", response.status, response.echo, ", with Retry-After" * (response.retry_after > 0)))
         headers = app.serve(event, key, response)
+        if response.seconds and app.requests[event] > 1 and self.goes_singly(app):
+            self.pauses_until[app] = self.clock.now() + pause_after(response.seconds)
         interruption, self.interruption = self.interruption, None
         if interruption:
             self.hanging_sink = app.sink
@@ -148,12 +176,13 @@ class CheckedSite(queue_site.Site):
 
     def faults_of_shared_turn(self, app, event):
         """The event must overlap no related one. Without an order, it must not pass a related one that is still untried either.
-        A route that confirms gets one event at a time. test_related_choice.py has the model of new events and bursts."""
+        A route that confirms gets one event of each tenant at a time. test_related_choice.py has the model of new events and bursts."""
         rows = self.db.sql("SELECT source_event_id, %s, attempts = 0 AND last_error IS NULL, message_id"
                            "  FROM hookonce_queue AS q, LATERAL (SELECT source_event_id FROM outbox WHERE id = message_id) AS message"
                            " WHERE sink = '%s'" % (HAS_TURN, app.sink))
         places = {self.events[name]: int(message_id) for name, _, _, message_id in rows}
-        if sum(is_running == "t" for _, is_running, _, _ in rows) > (1 if app.once and not event.tenant else SHARED_LIMIT):
+        tenants = [self.events[name].tenant for name, is_running, _, _ in rows if is_running == "t"]
+        if len(tenants) > (SHARED_LIMIT if self.has_default else 1) or self.goes_singly(app) and tenants.count(event.tenant) > 1:
             yield "%r exceeds the limit on attempts" % (event,)
         for name, is_running, is_untried, _ in rows:
             other = self.events[name]
@@ -166,6 +195,24 @@ class CheckedSite(queue_site.Site):
             is_earlier = is_queued_first and not {event, other} & app.model.resent and app.model.arrivals[other] < app.model.arrivals[event]
             if app.sink == "unordered" and is_untried == "t" and is_earlier:
                 yield "%r passes the related %r" % (event, other)
+
+    def faults_beside_failures(self, app, event):
+        """A retry must not come during a pause. An untried event must not pass one with the same id before its first retry, nor,
+        where events go singly, while a later retry is due."""
+        states = dict(self.db.sql("SELECT source_event_id, state || attempts FROM hookonce_queue AS q,"
+                                  " LATERAL (SELECT source_event_id FROM outbox WHERE id = message_id) AS message WHERE sink = '%s'" % app.sink))
+        is_untried = states.get(repr(event)) == "sending1"
+        if app.requests[event] > 1 and self.clock.now() < self.pauses_until[app]:
+            yield "%r is retried %d s before the end of the pause" % (event, self.pauses_until[app] - self.clock.now())
+        for name, state in states.items():
+            other = self.events[name]
+            if not is_untried or not state.startswith("retrying") or not app.model.share_id(event, other):
+                continue
+            attempts = app.run.attempts.get(other, ())
+            if state == "retrying1" and [(attempt.result, attempt.status) for attempt in attempts] in ([("failed", 404)], [("failed", 500)]):
+                yield "%r passes the related %r before its first retry" % (event, other)
+            if self.goes_singly(app) and not attempts and app.schedule.is_overdue(other, app.run.began):
+                yield "%r passes the related %r, whose retry is due" % (event, other)
 
     def serve_probe(self, destination, headers):
         app = self.apps[destination]
@@ -218,6 +265,8 @@ class CheckedSite(queue_site.Site):
         self.check_nothing_is_dropped()
         for app in self.apps.values():
             failures = sum(attempt.result == "failed" for other in self.apps.values() if other.sink == app.sink for attempt in other.run.all_attempts())
+            if failures and pause_after(ended - app.run.began) > 0:  # any of them may have taken the whole run
+                self.may_pause_until[app.sink] = max(self.may_pause_until[app.sink], ended + pause_after(ended - app.run.began))
             app.run.ended, app.run.killed, app.run.complete = ended, killed, complete and failures < PACED_FAILURES
             app.end_run(self.ready(app))
         for app in self.routes:
@@ -225,8 +274,10 @@ class CheckedSite(queue_site.Site):
                 app.schedule.is_unfinished(event)
 
     def dispatch(self, command="dispatch", cut_short=False, **more):
-        """A drain would spend all its time waiting for a turn that a killed dispatcher has, so it then gets little."""
-        waits = self.takes_turns and self.db.count("hookonce_queue", HAS_TURN) > 0
+        """A drain would spend all its time waiting for a turn that a killed dispatcher has, or for a first retry that the application's
+        transaction keeps from being claimed, so it then gets little."""
+        waits = self.takes_turns and (self.db.count("hookonce_queue", HAS_TURN) > 0
+                                      or any(app.is_busy_with(event) for app in self.routes for event in app.unfinished))
         with self.dispatching(command, "--drain", "--max-time", "%ds" % (2 if waits else DRAIN_SECONDS), cut_short=cut_short or waits, **more):
             pass
 

@@ -12,7 +12,8 @@ from simulated_time import HOUR, MINUTE
 
 STEPS = 20
 FIRST_SEED_WITH_TURNS = 1000  # from this seed on, every sink has concurrency = 1, and several processes share a drain
-FIRST_SEED_WITH_SHARED_TURNS = 2000  # from this one on, the forwards have the default instead
+FIRST_SEED_WITH_DEFAULT = 2000  # from this one on, the forwards have the default instead
+FIRST_SEED_WITH_OWN_ORDER = 3000  # and from this one on, the provider has an order of its own, but no other ids and no API
 DRAINS = 24  # a history that has had so many begins no further episode, which keeps it cheap
 AGGREGATES = "abc"
 NEW = ("accepted", "processed")  # outcomes of a delivery
@@ -32,12 +33,16 @@ class History(CheckedSite):
 
     def __init__(self, clock, seed):
         self.random = chance = random.Random(seed)
+        has_own_order = seed >= FIRST_SEED_WITH_OWN_ORDER
         kinds = dict(zip(FORWARDS, chance.sample([Plain, Plain, Echoing, Echoing, Sharing, Sharing], 3)))
         super().__init__(clock, seed, tenants=chance.choice((("",), ("",), ("acme", "zeta"))), kinds=kinds,
                          delays={sink: 5 * (chance.random() < 0.07) for sink in FORWARDS}, unrouted=chance.choice(list(FORWARDS)),
-                         has_handler=chance.random() < 0.5, max_attempts=chance.choice((4, DEFAULT_MAX_ATTEMPTS, DEFAULT_MAX_ATTEMPTS)),
-                         takes_turns=seed >= FIRST_SEED_WITH_TURNS, shares_turns=seed >= FIRST_SEED_WITH_SHARED_TURNS)
+                         has_handler=chance.random() < 0.5 and not has_own_order,
+                         max_attempts=chance.choice((4, DEFAULT_MAX_ATTEMPTS, DEFAULT_MAX_ATTEMPTS)),
+                         takes_turns=seed >= FIRST_SEED_WITH_TURNS, has_default=seed >= FIRST_SEED_WITH_DEFAULT, has_own_order=has_own_order)
         self.weights = {**self.WEIGHTS, **{name: weight for name, weight in self.OPTIONAL.items() if chance.random() < 0.7}}
+        for name in ("reconcile", "restore_inbox") if has_own_order else ():
+            self.weights.pop(name, None)
         self.shuffles = chance.random() < 0.6
         self.spooled, self.drains = {}, 0
         self.app_backup = self.inbox_backup = None
@@ -49,6 +54,7 @@ class History(CheckedSite):
         names = self.random.choices(list(self.weights), self.weights.values(), k=STEPS)
         if self.takes_turns:
             names.insert(self.random.randrange(STEPS), "backlog")
+            names = ["burst", "brief_failure", "slow_failure", "long_attempt", *names]
         try:
             for number, name in enumerate(["back_up_applications", "live_events", *names, "settle"]):
                 self.random = random.Random("%d %d" % (self.seed, number))  # timing in one step must not change the later ones
@@ -66,14 +72,14 @@ class History(CheckedSite):
 
     # The provider
 
-    def create_events(self, count, aggregates=AGGREGATES):
+    def create_events(self, count, aggregates=AGGREGATES, tenants=None):
         """Returns them in the order of their delivery. Some share a second, but nothing arrives in that second."""
         events = []
         for i in range(count):
             if i == 0 or self.random.random() < 0.75:
                 self.clock.advance(2)
                 created = int(self.clock.now())
-            events.append(Event(len(self.events) + 1, self.random.choice(aggregates), self.random.choice(self.tenants), created))
+            events.append(Event(len(self.events) + 1, self.random.choice(aggregates), self.random.choice(tenants or self.tenants), created))
             self.events[repr(events[-1])] = events[-1]
         self.clock.advance(2)
         self.note("  created: " + ", ".join("%r at %d %s" % (event, event.created - self.began, event.tenant) for event in events))
@@ -164,22 +170,70 @@ class History(CheckedSite):
 
     def backlog(self):
         """Events arrive faster than short runs send them, and the object A keeps changing. No delivery may starve: an object gets its
-        first request before every object whose first event has arrived only after the next run."""
+        first request before every object whose first event has arrived only after the next run, unless an earlier failure holds it back."""
         self.late_commits()
+        held = {app: set() for app in self.routes}
         arrived = {}  # by event: how many runs came before it
         for run, aggregates in enumerate(("BCDAE", "FGA", "HIA")):
             for aggregate in aggregates:
                 event, = self.create_events(1, aggregate)
                 arrived[event] = run
                 self.arrive(event)
+            self.read_states()
+            for app in self.routes:
+                held[app] |= self.with_followers(app, [event for event, state in app.unfinished.items() if state == "failing"])
             self.clock.advance(5 * MINUTE)  # ends the delays, and the leases of a killed dispatcher
             self.dispatch(interruption=lambda: self.processes[0].terminate(), cut_short=True)
         self.dispatch(processes=3)
         for app in self.routes:
             waiting = {event.aggregate: run for event, run in reversed(arrived.items()) if event.tenant == app.tenant}
+            for event in held[app] & set(arrived):
+                waiting.pop(event.aggregate, None)
             for event in (event for event in app.requests if event in arrived and event.aggregate in waiting):
                 since = waiting.pop(event.aggregate)
                 app.report("%s starves: %r is sent first" % (other, event) for other, run in waiting.items() if run < since)
+
+    # Every history with turns begins with these four steps, because random ones would seldom meet their rules.
+
+    def event_about(self, aggregate):
+        event, = self.create_events(1, aggregate, self.tenants[:1])
+        return event
+
+    def burst(self):
+        """Unrelated events of one tenant arrive together, when the kind of each route is known."""
+        self.cron(1)
+        self.arrive(*[self.event_about(aggregate) for aggregate in "JKL"])
+        self.cron(1)
+
+    def brief_failure(self):
+        """An object's first event is rejected once, while its second waits."""
+        events = sorted(self.event_about("M") for _ in range(2))
+        self.fail(events[:1], [Response(None, 404)])
+        self.arrive(*events)
+        self.cron(1, 1)
+
+    def slow_failure(self):
+        """At one route, an event's first retry fails slowly. Drains follow during the pause, and after it with a related event."""
+        bad = self.event_about("N")
+        for app in [app for app in self.routes if app.tenant == bad.tenant and self.goes_singly(app)][:1]:
+            app.failures[bad] = iter([Response(None, 500), Response(None, 500, seconds=3)])
+        self.arrive(bad)
+        self.cron(1, 1)
+        self.clock.advance(4)
+        self.dispatch()
+        self.arrive(self.event_about("N"))
+        self.dispatch()
+        self.cron(1)
+
+    def long_attempt(self):
+        """A dispatcher is killed. A minute later, its attempts still have their leases, and a new event about another object arrives."""
+        self.arrive(self.event_about("O"))
+        self.clock.advance(MINUTE)
+        self.dispatch(interruption=lambda: self.processes[0].kill())
+        self.clock.advance(MINUTE)
+        self.arrive(self.event_about("P"))
+        self.dispatch()
+        self.cron(5)
 
     def event_during_drain(self):
         event, = self.create_events(1)

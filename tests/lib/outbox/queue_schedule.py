@@ -1,11 +1,12 @@
 """The reference model of the retry rule: when a destination may get each attempt, and by when it must.
 
-Every message keeps its own backoff, and nothing postpones it. A sign of recovery makes the destination's failed messages due,
+Every message keeps its own backoff. A sign of recovery makes the destination's failed messages due,
 at most five times each. A sign is a delivered message, or a probe whose status has changed to one below 500 during this
 outage. An unconfirmed success has the longest backoff at once.
 
 With concurrency = 1, the backoff has no jitter, a message's first two signs also cut a short backoff, and a probe may go out every
-second. The last attempt makes up for the early retries. The lease is the turn.
+second. The last attempt makes up for the early retries. The lease is the turn. Where events go one at a time, a retry that fails
+slowly is the one thing that postpones others: retries then pause, so that they get about a fifth of the time.
 
 Jitter, crashes and the order of concurrent results cannot be seen from outside. So the model keeps every state that a delivery
 can be in, and drops those that contradict what happens. It reports a fault when none is left."""
@@ -46,6 +47,11 @@ class Run:
 
 def lease_seconds(takes_turns: bool) -> int:
     return TURN if takes_turns else LEASE
+
+
+def pause_after(seconds):
+    """For how long retries pause after one that took so long to fail."""
+    return 4 * seconds - 5
 
 
 def can_recover(state):

@@ -15,6 +15,10 @@ import hook
 
 FORWARDS = {"unordered": "", "order": "order = body:data.object.id", "latest": "order = body:data.object.id\nlatest = on"}  # by the sink's name
 OUTDATED_FORWARDS = {**FORWARDS, "unordered": "order = body:data.object.customer", "order": "order = body:data.object.customer"}
+# Alertmanager keeps its events in order and names no other ids. So "order" has the default, and the others have one common line.
+FORWARDS_WITH_OWN_ORDER = {**FORWARDS, "unordered": "order = off", "order": ""}
+STRIPE = "provider = stripe", "api = {api}", "api_key = {files}.key"
+ALERTMANAGER = "provider = alertmanager", "id = body:id", "type = body:type", "event_time = body:created"
 MESSAGE_SINKS = ("crm", "audit")
 MESSAGE_TYPES = ("Even", "Odd")  # by the event's number
 EVENT_TYPE = "customer.subscription.updated"
@@ -31,7 +35,8 @@ def message_type(event):
 
 
 def body_of(event):
-    return hook.event(repr(event), EVENT_TYPE, {"id": event.aggregate, "customer": event.customer, "message": message_type(event)}, created=event.created)
+    return hook.event(repr(event), EVENT_TYPE, {"id": event.aggregate, "customer": event.customer, "message": message_type(event)},
+                      created=event.created, groupKey=event.aggregate)
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -98,15 +103,15 @@ class Site:
     Commands and dispatchers read the configuration "conf", which the operator edits. "responder" is the same without edits,
     "spooling" has a spool and no database, "spool" has both, "unrouted" lacks one forward, and "outdated" has other orders."""
 
-    def __init__(self, clock, tenants, forwards, unrouted, has_handler, takes_turns, shares_turns, max_attempts):
+    def __init__(self, clock, tenants, forwards, unrouted, has_handler, takes_turns, has_default, has_own_order, max_attempts):
         """tenants: their names, or only "". forwards: further keys for each of FORWARDS. takes_turns: every sink has concurrency = 1.
         It then also has the key max_attempts, because its schedule depends on that limit, and a worker has no option for it.
-        shares_turns: the forwards have no such line, and so the default."""
+        has_default: the forwards have no such line. has_own_order: the provider is Alertmanager instead of Stripe."""
         self.clock, self.began, self.log, self.faults = clock, clock.advance_to_monday(), [], []
         self.db, self.dump, self.responder, self.processes = hook.Database(), None, None, []
         self.dir = pathlib.Path(tempfile.mkdtemp(dir="/var/tmp"))  # a spool must not be on a tmpfs
         self.tenants, self.forward_keys, self.takes_turns, self.max_attempts = tenants, forwards, takes_turns, max_attempts
-        self.shares_turns = shares_turns
+        self.has_default, self.has_own_order = has_default, has_own_order
         self.filters = dict.fromkeys(MESSAGE_SINKS if has_handler else (), MESSAGE_TYPES)  # None: the sink is removed
         self.servers = {sink: Server(self, Route) for sink in (*forwards, *self.filters)}
         self.api = Server(self, Api)
@@ -118,7 +123,7 @@ class Site:
         self.configure("responder", self.db.url)
         self.configure("spooling", "host=%s dbname=none" % hook.NOWHERE, spools=True)
         self.configure("unrouted", self.db.url, without=unrouted)
-        self.configure("outdated", self.db.url, orders=OUTDATED_FORWARDS)
+        self.configure("outdated", self.db.url, orders=None if has_own_order else OUTDATED_FORWARDS)
         self.save_configuration()
 
     def close(self):
@@ -137,17 +142,19 @@ class Site:
         (self.dir / "new").write_text(text)
         (self.dir / "new").rename(self.dir / name)
 
-    def configure(self, name, database, spools=False, without=None, orders=FORWARDS):
+    def configure(self, name, database, spools=False, without=None, orders=None):
+        orders = orders or (FORWARDS_WITH_OWN_ORDER if self.has_own_order else FORWARDS)
         tenant = "{tenant}" if any(self.tenants) else ""
         files = "file:%s/%s" % (self.dir, tenant or "billing")
         forwards = [sink for sink in FORWARDS if sink != without]
         limit = "concurrency = 1\nmax_attempts = %d" % self.max_attempts if self.takes_turns else ""
         lines = ["# saved at %f" % self.clock.now(), "database = " + database, "spool = %s/files" % self.dir if spools else "",
-                 "[endpoint billing]", "path = " + self.path(tenant), "provider = stripe", "secret = %s.secret" % files,
-                 "api = " + self.api.url, "api_key = %s.key" % files, *("forward = " + sink for sink in forwards)]
+                 "[endpoint billing]", "path = " + self.path(tenant), "secret = %s.secret" % files,
+                 *(line.format(api=self.api.url, files=files) for line in (ALERTMANAGER if self.has_own_order else STRIPE)),
+                 *("forward = " + sink for sink in forwards)]
         for sink in forwards:
             lines += ["[sink %s]" % sink, "url = %s/%s%s/events" % (self.servers[sink].url, sink, tenant and "/" + tenant), "timeout = 3m",
-                      limit.removeprefix("concurrency = 1\n" * self.shares_turns) or "concurrency = 16", orders[sink], *self.forward_keys[sink]]
+                      limit.removeprefix("concurrency = 1\n" * self.has_default) or "concurrency = 16", orders[sink], *self.forward_keys[sink]]
         for sink, types in self.filters.items():
             if types:
                 lines += ["[sink %s]" % sink, "type = http", "url = %s/%s/events" % (self.servers[sink].url, sink), "timeout = 3m",
@@ -175,6 +182,8 @@ class Site:
     def deliver(self, event, outcomes, conf="responder"):
         body = body_of(event)
         variables = hook.signed(body, hook.SECRET + event.tenant, int(self.clock.now()), path=self.path(event.tenant))
+        if self.has_own_order:
+            variables["HTTP_AUTHORIZATION"] = "Bearer " + hook.SECRET + event.tenant
         if conf == "responder":
             self.responder = self.responder or hook.Responder(self.environment(conf))
             response = self.responder.request(variables, body)
