@@ -7,7 +7,7 @@
 #include "conf/conf.h"
 #include "postgres/db.h"
 
-/* Calls visit with one text for each waiting forward of a row of timeline_load. The text says how
+/* Calls visit with one text for each due or blocked forward of a row of timeline_load. It says how
  * many events are ahead of it, and which rule holds it. conf may be NULL, which leaves out the
  * rules that depend on it. */
 enum status waits_explain(struct db *db, const struct conf *conf, const struct db_rows *receipts,
