@@ -2,6 +2,7 @@
 import time
 
 import hook
+import postgres
 from turns_case import TurnsCase
 
 
@@ -35,13 +36,16 @@ class Share(TurnsCase):
         self.assertEqual(self.sent(), ["a1"])
 
     def test_a_first_retry_takes_no_other_along(self):
-        """The other one has become due later, and then earlier."""
+        """Even if it cannot be claimed, because the route still works on it. Others have become due before and after it."""
         self.receive("a1", "b1", "c1", "d1", "e1")
         for name, attempts in ("a1", 2), ("b1", 1), ("c1", 2), ("d1", 1):
             self.has_failed(name, attempts, holds=attempts == 1)
         self.pause_retries()
-        self.drain()
-        self.assertEqual(self.sent(), ["b1", "d1", "e1"])
+        route = postgres.Connection(self.db.url)
+        route.run("BEGIN; SELECT hookonce_once('billing', 'evt_b1')")
+        self.start()
+        hook.wait_for(lambda: "e1" in self.sent())
+        self.assertEqual(self.sent(), ["d1", "e1"])
 
     def test_first_retries_lose_their_priority_after_a_turn_and_a_minute(self):
         """But they still hold their related events back. The timeout is three minutes."""
