@@ -171,7 +171,7 @@ class Site(unittest.TestCase):
         self.await_forwards()
 
     def open_reviews(self, reason: str) -> list[str]:
-        return self.sql("SELECT id FROM webhook_reviews WHERE reason = '%s' AND resolved_at IS NULL" % reason).split()
+        return self.sql("SET search_path = hooks, public; SELECT id FROM webhook_reviews WHERE reason = '%s' AND resolved_at IS NULL" % reason).split()
 
     def follow(self, report: str) -> None:
         """Takes the remaining steps of a restore that lacks nothing. Until its step, no forward is sent. None is ever sent twice."""
