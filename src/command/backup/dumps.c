@@ -241,6 +241,12 @@ enum status dumps_add(int64_t began, char database[BACKUP_NAME_MAX])
     return ST_OK;
 }
 
+static enum status check_dump_and_copies(int file, int64_t lost_copies, int64_t *lost_at)
+{
+    TRY(check_history(file, lost_at));
+    return history_check_copies(lost_copies, lost_at);
+}
+
 enum status dumps_confirm(int64_t began, int64_t lost_copies, int64_t *lost_at)
 {
     char name[BACKUP_NAME_MAX];
@@ -251,10 +257,8 @@ enum status dumps_confirm(int64_t began, int64_t lost_copies, int64_t *lost_at)
     file = open_dump(name);
     if (file < 0)
         return fail_with_errno(BACKUP_DUMPS);
-    status = check_history(file, lost_at);
+    status = check_dump_and_copies(file, lost_copies, lost_at);
     close(file);
-    if (status == ST_OK)
-        status = history_check_copies(lost_copies, lost_at);
     if (status == ST_OK)
         status = publish(name, (time_t)began);
     remove_partial();

@@ -17,9 +17,7 @@ static enum status transact(struct restoration *r,
 
     if (status == ST_OK)
         status = db_begin(db, &limits);
-    if (status == ST_OK)
-        status = db_end(db, work(r, db));
-    return restore_db_result(db, status);
+    return restore_db_result(db, status == ST_OK ? db_end(db, work(r, db)) : status);
 }
 
 /* A database that has replaced the dumped one, as after setup, may never have had its settings. */
