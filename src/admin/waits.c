@@ -33,7 +33,7 @@ struct wait {
     const struct conf_sink *sink; /* NULL: it is not configured */
 };
 
-/* rule: completes "N events are ahead of it: ", or is NULL. */
+/* rule: completes "N events are ahead of it: " or "no event is ahead of it, but ", or is NULL. */
 struct reason {
     int64_t ahead;
     const char *rule;
@@ -92,13 +92,14 @@ static struct reason reason_of(const struct wait *w)
         return (struct reason){ahead, NULL};
     if (single_line != NULL && is_pausing(w))
         return (struct reason){
-            ahead, "a retry has failed, and retries get only about a fifth of the route's time"};
+            ahead, "all retries pause after a slow failure, so that they get only about a fifth of the route's time"};
     if (w->sink->shares_turns && is_true(w, BEHIND_FAILURE))
         return (struct reason){in_line, "it waits for the retry of a related event"};
     if (single_line != NULL && ahead + number(w, BLOCKED) > 0)
         return (struct reason){ahead + number(w, BLOCKED), single_line};
-    if (ahead == 0)
-        return (struct reason){0, NULL};
+    if (ahead == 0) /* with a limit of one, it also waits for other tenants */
+        return (struct reason){
+            0, is_true(w, HAS_TENANT) && w->sink->concurrency == 1 ? single_line : NULL};
     if (w->sink->shares_turns && in_line > 0)
         return (struct reason){
             in_line, is_true(w, IN_COMMON_LINE)
@@ -131,7 +132,7 @@ static void describe(const struct wait *w, const char *endpoint, struct buf *out
     if (!tenant_selects(name, endpoint))
         buf_format(out, " at the forward %s", name);
     if (reason.rule != NULL)
-        buf_format(out, ": %s", reason.rule);
+        buf_format(out, "%s %s", reason.ahead > 0 ? ":" : ", but", reason.rule);
 }
 
 enum status waits_explain(struct db *db, const struct conf *conf, const struct db_rows *receipts,

@@ -60,7 +60,7 @@ class Why(TurnsCase):
         self.has_failed("b1", attempts=1, holds=True)
         self.change("b1", "available_at = now() + interval '1 min'")
         self.pause_retries()
-        self.assertRegex(self.why("a1"), "a retry has failed, and retries get only about a fifth of the route's time$")
+        self.assertRegex(self.why("a1"), "all retries pause after a slow failure, so that they get only about a fifth of the route's time$")
         self.assertEqual(self.why("b1"), "", "the timeline has the time of its next attempt")
         for name in "a2", "b2":
             self.assertEqual(self.why(name), "1 event is ahead of it: it waits for the retry of a related event")
@@ -75,6 +75,12 @@ class Why(TurnsCase):
         self.arrive("a1", "b1", tenant="acme")
         self.arrive("c1", "d1", tenant="zeta")
         self.assertRegex(self.why("d1"), "^1 event of its tenant is ahead of it: the route confirms.*\n1 event of its tenant is ahead of it at the forward crm: ")
+
+    def test_another_tenant_has_the_only_turn(self):
+        self.forward_tenants("concurrency = 1")
+        self.arrive("a1", tenant="acme")
+        self.arrive("b1", tenant="zeta")
+        self.assertEqual(self.why("b1"), "no event of its tenant is ahead of it, but the forward sends one event at a time (see concurrency)")
 
     def test_a_long_queue_is_not_counted_to_its_end(self):
         self.arrive("a1")
