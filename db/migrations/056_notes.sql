@@ -1,4 +1,4 @@
--- 056: the results that a restore gives back to messages.
+-- 056: the results that a restore gives back to messages, and an index that also finds the first retries without ids.
 -- A site that has gone back to version 55 still has the table, but not the trigger.
 -- By hand: psql -1 -v ON_ERROR_STOP=1 -f 056_notes.sql -f 999_code.sql
 
@@ -26,5 +26,8 @@ END $$;
 CREATE FUNCTION hookonce_apply_note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN coalesce(NEW, OLD); END $$;
 CREATE TRIGGER hookonce_apply_note AFTER INSERT OR UPDATE OF sink ON hookonce_queue FOR EACH ROW
     WHEN (pg_relation_size('hookonce_notes', 'main') > 0) EXECUTE FUNCTION hookonce_apply_note();
+
+DROP INDEX IF EXISTS hookonce_queue_failed;
+CREATE INDEX hookonce_queue_failed ON hookonce_queue (sink, holds_until) WHERE state = 'retrying' AND holds_until IS NOT NULL;
 
 INSERT INTO hookonce_versions (version, name) VALUES (56, 'notes');

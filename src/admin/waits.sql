@@ -43,13 +43,13 @@ WITH waiting AS MATERIALIZED (
   ) AS queue (ahead, in_line, behind_failure)
 )
 
--- 4. Add the earlier ones that an order still blocks, and what is known about the route. A first retry with ids seldom pauses,
+-- 4. Add the earlier ones that an order still blocks, and what is known about the route. A first retry seldom pauses,
 --    so that is assumed only if nothing else holds it.
 SELECT q.sink, q.tenant <> '', in_order, ahead, in_line, behind_failure, 0 = ANY (q.related),
        (SELECT count(*) FROM (SELECT sink, tenant, state FROM hookonce_queue
                                WHERE message_id < q.message_id ORDER BY message_id DESC LIMIT $most) AS earlier
          WHERE (sink, tenant) = (q.sink, q.tenant) AND state IN ('new', 'blocked')),
-       q.state = 'retrying' AND (q.attempts > 1 OR q.related IS NULL OR ahead = 0),
+       q.state = 'retrying' AND (q.attempts > 1 OR ahead = 0),
        ceil(extract(epoch FROM s.retries_yield_until - now()))::bigint,
        (SELECT ceil(extract(epoch FROM retries_yield_until - now()))::bigint FROM hookonce_sinks WHERE name = q.sink || '/' || q.tenant),
        s.confirmed, s.succeeded_plainly

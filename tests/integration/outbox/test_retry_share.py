@@ -96,6 +96,44 @@ class Share(TurnsCase):
         self.assertEqual((self.sent()[0], self.published()), ("a1", 1))
 
 
+class WithoutIds(TurnsCase):
+    """Later events pass a paused retry here, as the cancellation of an order would pass its update."""
+
+    def setUp(self):
+        super().setUp()
+        self.forward("related = off")
+
+    def test_a_first_retry_goes_first_during_a_pause(self):
+        self.receive("a1", "b1", "b2")
+        self.has_failed("a1", attempts=2)
+        self.has_failed("b1", attempts=1, holds=True)
+        self.pause_retries()
+        self.drain()
+        self.assertEqual(self.sent(), ["b1", "b2"])
+
+    def pauses_after_a_slow_failure(self, *arriving):
+        def answer(request):
+            if len(self.route.requests) > 1:
+                return 200
+            self.arrive(*arriving)
+            time.sleep(2)
+            return 500
+        self.route.answer = answer
+        self.receive("a1")
+        self.has_failed("a1", attempts=20)
+        self.db.sql("CREATE TABLE yields (length interval); CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS"
+                    " $$ BEGIN INSERT INTO yields VALUES (NEW.retries_yield_until - now()); RETURN NULL; END $$;"
+                    "CREATE TRIGGER note AFTER INSERT OR UPDATE ON hookonce_sinks FOR EACH ROW EXECUTE FUNCTION note()")
+        self.drain()
+        return self.db.one("SELECT max(length) > interval '5 s' FROM yields") == "t"
+
+    def test_no_pause_begins_if_no_event_has_waited(self):
+        self.assertFalse(self.pauses_after_a_slow_failure())
+
+    def test_it_begins_if_one_has(self):
+        self.assertTrue(self.pauses_after_a_slow_failure("b1"))
+
+
 class Tenants(TurnsCase):
     confirming = "a1", "a2", "b1", "c1", "d1"
 

@@ -227,7 +227,8 @@ class Rule(Site):
         clock = Clock(str(self.dir))
         self.env.update(clock.env)
         self.route.answer = lambda request: time.sleep(0.5) or 500
-        self.store(24, "timeout = 10m", "related = off")  # with ids, first retries would fill a period, which is no progress
+        self.hold_retries()  # first retries would fill a period, which is no progress
+        self.store(24, "timeout = 10m")
         hook.wait_for(lambda: len(set(self.received())) >= 5, 20, "attempts after the first period")
         clock.advance(60)
         hook.wait_for(lambda: not self.background(), 20)

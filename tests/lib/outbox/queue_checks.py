@@ -148,6 +148,10 @@ class CheckedSite(queue_site.Site):
         """Whether a route that takes turns always gets one event of a tenant at a time."""
         return not self.has_default or app.once or not app.model.has_ids
 
+    def keeps_others_waiting(self, app, event):
+        """Whether an untried event of the same tenant is queued."""
+        return self.db.count("hookonce_queue", "(sink, state, tenant) = ('%s', 'pending', '%s')" % (app.sink, event.tenant or "")) > 0
+
     # Requests
 
     def serve(self, destination, event_id, key):
@@ -165,7 +169,7 @@ class CheckedSite(queue_site.Site):
         self.note("    %s gets %r: commits %s, responds %s, echo %s%s" % (
             destination, event, response.when or "never", response.status, response.echo, ", with Retry-After" * (response.retry_after > 0)))
         headers = app.serve(event, key, response)
-        if response.seconds and app.requests[event] > 1 and self.goes_singly(app):
+        if response.seconds and app.requests[event] > 1 and self.goes_singly(app) and (app.model.has_ids or self.keeps_others_waiting(app, event)):
             self.pauses_until[app] = self.clock.now() + pause_after(response.seconds)
         interruption, self.interruption = self.interruption, None
         if interruption:
