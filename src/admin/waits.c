@@ -92,14 +92,15 @@ static struct reason reason_of(const struct wait *w)
         return (struct reason){ahead, NULL};
     if (single_line != NULL && is_pausing(w))
         return (struct reason){
-            ahead, "all retries pause after a slow failure, so that they get only about a fifth of the route's time"};
+            ahead,
+            "all retries pause after a slow failure, so that they get only about a fifth of the route's time"};
     if (w->sink->shares_turns && is_true(w, BEHIND_FAILURE))
         return (struct reason){in_line, "it waits for the retry of a related event"};
     if (single_line != NULL && ahead + number(w, BLOCKED) > 0)
         return (struct reason){ahead + number(w, BLOCKED), single_line};
     if (ahead == 0) /* with a limit of one, it also waits for other tenants */
-        return (struct reason){
-            0, is_true(w, HAS_TENANT) && w->sink->concurrency == 1 ? single_line : NULL};
+        return (struct reason){0, is_true(w, HAS_TENANT) && w->sink->concurrency == 1 ? single_line
+                                                                                      : NULL};
     if (w->sink->shares_turns && in_line > 0)
         return (struct reason){
             in_line, is_true(w, IN_COMMON_LINE)
