@@ -12,11 +12,16 @@ CREATE TABLE IF NOT EXISTS hookonce_notes (
     PRIMARY KEY (message, sink)
 ) WITH (autovacuum_vacuum_threshold = 0, autovacuum_vacuum_scale_factor = 0, vacuum_truncate = on);
 
--- Whoever may finish deliveries may restore their results.
+-- Whoever may finish deliveries may restore their results. Default privileges grant nothing.
 DO $$
 DECLARE
     operator regrole;
+    holder text;
 BEGIN
+    FOR holder IN SELECT DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END FROM pg_class, aclexplode(relacl)
+                   WHERE oid = 'hookonce_notes'::regclass AND grantee <> relowner LOOP
+        EXECUTE format('REVOKE ALL ON hookonce_notes FROM %s', holder);
+    END LOOP;
     FOR operator IN SELECT grantee FROM pg_class, aclexplode(relacl)
                      WHERE oid = 'hookonce_queue'::regclass AND privilege_type = 'DELETE' AND grantee NOT IN (0, relowner) LOOP
         EXECUTE format('GRANT SELECT, INSERT, UPDATE, DELETE ON hookonce_notes TO %s', operator);

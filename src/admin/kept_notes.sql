@@ -75,7 +75,8 @@ SELECT DISTINCT receipt ->> 'provider', receipt ->> 'endpoint', receipt ->> 'eve
 :kept_notes
 , erased AS (
   SELECT DISTINCT n.provider, n.endpoint, n.event_id
-    FROM notes, LATERAL (SELECT r.*, r.erased_at AS at FROM json_populate_record(NULL::webhook_inbox, notes.receipt) AS r) AS n
+    FROM notes, LATERAL (SELECT r.provider, r.endpoint, r.event_id, r.outcome, r.erased_at, r.erased_at AS at
+                           FROM json_populate_record(NULL::webhook_inbox, notes.receipt) AS r) AS n
    WHERE notes.kind = 'removed' AND n.erased_at IS NOT NULL
      AND (SELECT w.erased_at IS NULL AND (w.processed_at IS NOT NULL OR n.outcome <> 'processed')
             FROM webhook_inbox AS w WHERE :kept_is_about_receipt)

@@ -37,14 +37,14 @@ UPDATE hookonce_queue AS q
 -- aggregate of the forward's order, or else a key of hookonce_keys.
 :restore_unsent
 , forwards AS MATERIALIZED (
-  SELECT o.id, o.sink, o.published_at IS NOT NULL AS is_delivered, o.idempotency_key, w.endpoint, line,
+  SELECT o.id, o.sink, o.published_at IS NOT NULL AS is_delivered, o.idempotency_key, w.endpoint, lines.line,
          coalesce(to_timestamp((w.request ->> 'arrived_us')::bigint / 1e6), w.received_at) AS arrived_at
     FROM webhook_inbox AS w,
          LATERAL (SELECT id, idempotency_key, sink, published_at, delivered_to, ordered, aggregate_id FROM outbox
                    WHERE (source_provider, source_endpoint, source_event_id) = (w.provider, w.endpoint, w.event_id) OFFSET 0) AS o,
          hookonce_keys(CASE WHEN o.ordered THEN '' ELSE (SELECT s.related FROM hookonce_sinks AS s WHERE s.name = o.sink) END,
-                       w.payload, o.aggregate_id, false),
-         unnest(keys) AS line
+                       w.payload, o.aggregate_id, false) AS k,
+         unnest(k.keys) AS lines (line)
    WHERE w.received_at >= (SELECT min(arrived_at) FROM unsent) AND o.sink IS NOT NULL
      AND (o.sink = ANY (o.delivered_to) OR (o.id IN (SELECT message_id FROM unsent WHERE latest IS NULL)) IS TRUE)
 )

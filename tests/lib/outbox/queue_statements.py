@@ -9,7 +9,7 @@ TYPES = {int: "bigint", str: "text", list: "jsonb", dict: "jsonb"}
 
 
 def text_of(name):
-    paths = [path for part in ("src/outbox/queue", "src/postgres") for path in pathlib.Path(hook.ROOT, part).glob("*.sql")]
+    paths = [path for part in ("src/outbox", "src/outbox/queue", "src/postgres") for path in pathlib.Path(hook.ROOT, part).glob("*.sql")]
     files = "".join(path.read_text() for path in paths)
     text = re.search(r"^-- (?:name|part): %s\n(.*?)(?=^-- (?:name|part): |\Z)" % name, files, re.M | re.S)[1]
     return re.sub(r"(?<![:\w\[]):([a-z]\w+)", lambda match: text_of(match[1]), re.sub(r"(?m)^ *-- .*\n", "", text))
